@@ -1,4 +1,4 @@
-import { type Client, connect, Permission, type Watch } from "@quorate/core";
+import { type Client, connect, Permission } from "@quorate/core";
 import { afterEach, beforeEach, describe, expect, inject, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
 import { observing } from "../support/observing.ts";
@@ -33,12 +33,6 @@ describe.each([
   async function settled(seen: readonly string[], last: string): Promise<void> {
     await eventually(() => seen.includes(last));
   }
-
-  /**
-   * An old server closes the connection when it receives addWatch. If several watches start together, one may already
-   * be armed by then, and emits a resync.
-   */
-  const followFirst = (watch: Watch): string[] => follow(watch, { resyncs: kind === "persistent watches" });
 
   test("a node watch reports only the znode's own changes", async () => {
     const watch = client.watch(`${path}/a`);
@@ -134,7 +128,7 @@ describe.each([
     const watches = (["children", "node", "recursive", "children"] as const).map((mode) =>
       client.watch(path, { mode }),
     );
-    const [early, node, tree, late] = watches.map(followFirst) as [string[], string[], string[], string[]];
+    const [early, node, tree, late] = watches.map((watch) => follow(watch)) as [string[], string[], string[], string[]];
     await Promise.all(watches.map(({ ready }) => ready));
     await other.create(`${path}/a`);
     await eventually(() => [early, late, tree].every((seen) => seen.length === 1));
@@ -154,7 +148,7 @@ describe.each([
   test("closing one of two watches on a path does not affect the other", async () => {
     const kept = client.watch(path, { mode: "children" });
     const ended = client.watch(path, { mode: "recursive" });
-    const seen = followFirst(kept);
+    const seen = follow(kept);
     await Promise.all([kept.ready, ended.ready]);
     await ended.close();
     await other.create(`${path}/a`);
