@@ -38,6 +38,8 @@ export class Capacity {
   readonly #maxItems: number;
   #position: { readonly session: Session; readonly lease: Lease } | undefined;
   #ahead: ReadAhead | undefined;
+  /** Whether the current batch followed the previous one soon enough to use a read ahead. */
+  #isBusy = false;
 
   constructor(client: Client, layout: Layout, maxItems: number) {
     this.#client = client;
@@ -50,6 +52,7 @@ export class Capacity {
   async read(marker: Marker): Promise<Vacancy> {
     const ahead = this.#ahead;
     this.#ahead = undefined;
+    this.#isBusy = ahead !== undefined;
     let vacancy = ahead?.marker === marker ? await ahead.vacancy : undefined;
     if (ahead !== undefined && elapsedSince(ahead.sentAt) > maxReadAheadMs) vacancy = undefined;
     for (;;) {
@@ -62,10 +65,12 @@ export class Capacity {
   /**
    * Sends the next `read()` right after a transaction, which saves a busy producer one round trip for each batch. The
    * result expires with the turn of the event loop in which it arrives, because the directory may be recreated later.
+   * A producer that is not busy would waste the read, and only notes whether its next batch comes in time.
    */
-  readAhead(marker: Marker): void {
+  readAhead(marker: Marker, committing: Promise<unknown>): void {
+    const reading = this.#isBusy ? this.#readIfExists(marker.session) : committing.then(() => undefined);
     // After an error, `read()` sends its own request.
-    const vacancy = this.#readIfExists(marker.session).catch(() => undefined);
+    const vacancy = reading.catch(() => undefined);
     const ahead = { marker, vacancy, sentAt: timers.performance.now() };
     const expire = (): void => {
       if (this.#ahead === ahead) this.#ahead = undefined;

@@ -259,8 +259,7 @@ export class Producer {
     for (const request of batch) request.isSent = true;
     try {
       const committing = marker.commit((transaction) => this.#add(transaction, marker, vacancy, batch), bytes);
-      // A reused marker shows that the producer is busy, so another batch is likely to follow.
-      if (marker.version > 0) this.#parts.capacity.readAhead(marker);
+      this.#parts.capacity.readAhead(marker, committing);
       const { results } = await committing;
       this.#settle(batch, true);
       if (keyed.length === 0) return true;

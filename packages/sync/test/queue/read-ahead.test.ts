@@ -45,6 +45,20 @@ test.for([
   expect(await queue.size()).toBe(3 + 10 * options.callers);
 });
 
+test("put() reads the directory once for each item when the caller waits between puts", async () => {
+  const { open } = await ownServer();
+  const client = await open();
+  const queue = new Queue<number>(client, path);
+  const putAndWait = async (value: number): Promise<void> => {
+    await queue.put(value);
+    for (let turn = 0; turn < 2; turn++) await client.sync(path).then(() => setImmediate());
+  };
+  await putAndWait(0);
+  const exists = vi.spyOn(client.session, "exists");
+  for (let value = 1; value <= 5; value++) await putAndWait(value);
+  expect(exists.mock.calls.filter(([read]) => read === items)).toHaveLength(5);
+});
+
 test("put() names its item after the new directory when the old one was replaced since the previous put", async () => {
   const { open } = await ownServer();
   const [client, operator] = [await open(), await open()];
