@@ -139,17 +139,18 @@ describe("shutdown", () => {
   });
 
   test("close() waits for a call that holds a lock, and aborts a call that waits for it", async () => {
-    const work = gate();
+    const [entered, work] = [gate(), gate()];
     class Service {
       @WithLock("/lock")
       async run() {
+        entered.open();
         await work.opened;
         return "done";
       }
     }
     const app = await start({ providers: [Service] });
     const holding = app.get(Service).run();
-    await eventually(() => expect(contenders("/lock")).toHaveLength(1));
+    await entered.opened;
     const waiting = app.get(Service).run();
     await eventually(() => expect(contenders("/lock")).toHaveLength(2));
 
