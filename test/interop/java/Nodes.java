@@ -1,3 +1,4 @@
+import java.lang.reflect.Field;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.List;
@@ -20,6 +21,15 @@ import org.apache.zookeeper.KeeperException;
 final class Nodes {
     private Nodes() {}
 
+    /** Curator can leave the znode behind if a member is closed while its create is in flight, and has no API to wait for it. */
+    private static void awaitCreation(GroupMember member) throws Exception {
+        Field node = GroupMember.class.getDeclaredField("pen");
+        node.setAccessible(true);
+        if (!((PersistentNode) node.get(member)).waitForInitialCreate(45, TimeUnit.SECONDS)) {
+            throw new IllegalStateException("the member's znode was not created");
+        }
+    }
+
     static void addTo(Actor actor) {
         actor.on("persistent.start", args -> {
             PersistentNode node = actor.recipe("persistent", args.text(0),
@@ -34,7 +44,10 @@ final class Nodes {
         actor.on("persistent.close", args -> actor.end("persistent", args.text(0)));
 
         actor.on("group.join", args -> {
-            actor.recipe("group", args.text(0), client -> new GroupMember(client, args.text(0), args.text(1), args.bytes(2))).start();
+            GroupMember member = actor.recipe("group", args.text(0),
+                client -> new GroupMember(client, args.text(0), args.text(1), args.bytes(2)));
+            member.start();
+            awaitCreation(member);
             return null;
         });
         actor.on("group.members", args -> texts(actor.<GroupMember>recipe("group", args.text(0)).getCurrentMembers()));
