@@ -8,6 +8,7 @@ import {
   guardedRandom,
   type OptionNames,
   validatePath,
+  wallClockMs,
 } from "@quorate/core/internal";
 import { type CallOptions, withDeadline } from "@quorate/core/recipe";
 import { Discovery, type ViewOptions, viewOptionNames } from "./discovery.ts";
@@ -199,8 +200,7 @@ export class ServiceRegistry<Payload = unknown> implements AsyncDisposable {
     const { id, signal } = options;
     const schema = this.#schemaOr(options.schema);
     const address = options.address ?? (await this.#ownAddress({ signal }));
-    // oxlint-disable-next-line no-restricted-globals -- Curator's entries store the wall-clock time
-    const fields = { basePath: this.basePath, id, address, registrationTimeUTC: Date.now() };
+    const fields = { basePath: this.basePath, id, address, registrationTimeUTC: wallClockMs() };
     const instance = newInstance({ ...options, schema }, fields);
     const { springCloud = this.#options.springCloud } = options;
     const resolved = { ...options, schema, springCloud, timeoutMs: undefined };

@@ -10,7 +10,7 @@ import {
 } from "@quorate/core/internal";
 import * as undici from "undici";
 import { Agent, Dispatcher } from "undici";
-import type { ServiceSource } from "../discovery.ts";
+import { type ServiceSource, viewOptionNames } from "../discovery.ts";
 import type { CallOutcome } from "../ejection.ts";
 import { NoInstanceError } from "../errors.ts";
 import type { Service } from "../service.ts";
@@ -35,15 +35,10 @@ export interface DispatcherOptions extends HostOptions {
   readonly dispatcher?: Dispatcher | undefined;
 }
 
+// Each request has its own signal.
+const { signal: _, ...sharedOptionNames } = viewOptionNames;
 const dispatcherOptions: OptionNames<DispatcherOptions> = defineOptions({
-  strategy: true,
-  filter: true,
-  ejection: true,
-  keepLastMs: true,
-  snapshotFile: true,
-  snapshotAfterMs: true,
-  warmUpMs: true,
-  timeoutMs: true,
+  ...sharedOptionNames,
   suffix: true,
   names: true,
   keyOf: true,
