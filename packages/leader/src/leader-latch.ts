@@ -49,6 +49,9 @@ export interface LeaderLatchOptions {
    * An integer; higher values are preferred. A candidate with a priority that reaches the front of the queue yields to
    * waiting candidates with a higher one. The current leader is never preempted. Default: the candidate never yields,
    * and other candidates treat its priority as 0.
+   *
+   * The check for a higher priority costs one round trip. A preferred candidate that resigns but keeps contending is
+   * soon elected again: to stay out of the election, it must leave the loop.
    */
   readonly priority?: number | undefined;
 }
@@ -62,7 +65,9 @@ const latchOptions: OptionNames<LeaderLatchOptions> = defineOptions({ id: true, 
  * `LeaderLatch` does.
  *
  * The latch contends during one `terms()` loop or `run()` call at a time. It rejoins the election automatically after a
- * lost session, the deletion of its znode or of the whole path, or a transient error.
+ * lost session, the deletion of its znode or of the whole path, or a transient error. It retries a transient error
+ * after 500 ms, and keeps its position after a reconnect in the same session. It treats a znode from the process's
+ * previous session like any other candidate, and waits until the servers delete it.
  *
  * @example
  * ```ts

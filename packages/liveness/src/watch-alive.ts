@@ -38,6 +38,8 @@ const aliveOptions: OptionNames<WatchAliveOptions> = defineCallOptions({ mode: t
  * `children` mode, the first statuses are those of the existing children, and each death is reported once. Ends when
  * `signal` aborts or the client is closed. Read permission for the parent is sufficient.
  *
+ * A znode that is missing on a read-only server is `suspected` until a server with a quorum confirms that.
+ *
  * @example
  * ```ts
  * for await (const { path, status } of watchAlive(client, "/workers", { mode: "children" })) console.log(path, status);

@@ -17,11 +17,12 @@ export interface LockContender {
   /** The path of its znode. */
   readonly path: string;
   /**
-   * The `id` option of its lock, or kazoo's identifier. Undefined if the znode has none, or if a revocation request
-   * has overwritten it without a copy, as Curator's `Revoker` does.
+   * The `id` option of its lock, or kazoo's identifier. Undefined if the znode has none, or if a revocation request has
+   * overwritten it without a copy, as Curator's `Revoker` does. `revoke()` also makes no copy if the lock's own znode
+   * has other data or is not writable.
    */
   readonly id: string | undefined;
-  /** Its host name, or its IP address for Curator. */
+  /** Its host name, or its IP address for Curator. After a revocation request, it can be undefined like `id`. */
   readonly host: string | undefined;
   /** The session that owns its znode. */
   readonly sessionId: bigint;

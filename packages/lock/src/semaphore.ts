@@ -30,7 +30,10 @@ export interface SemaphoreOptions extends LockOptions {
 const semaphoreOptions: OptionNames<SemaphoreOptions> = defineOptions({ ...lockOptions.names, limit: true });
 
 export interface SemaphoreAcquireOptions extends CallOptions {
-  /** The number of permits to acquire, all or none. Default: 1. */
+  /**
+   * The number of permits to acquire, all or none. Default: 1. A request for more than a fixed limit is rejected. A
+   * request for more than a shared limit waits until the limit is raised, and blocks all later requests.
+   */
   readonly permits?: number | undefined;
 }
 
@@ -42,6 +45,9 @@ const acquireOptions: OptionNames<SemaphoreAcquireOptions> = defineCallOptions({
 
 /**
  * A fair distributed counting semaphore. A request for few permits does not overtake an earlier request for many.
+ *
+ * A lease is lost if any one of its permits is lost, and its transactions check all of them. `tryAcquire()` also
+ * returns undefined while another contender is taking its permits.
  *
  * Contenders queue at `<path>/locks`. As soon as enough permits are free, the first contender creates one znode for
  * each permit under `<path>/leases`. This layout is compatible with Curator's `InterProcessSemaphoreV2`.

@@ -29,6 +29,16 @@ export interface ShardsRecoveryOptions {
    * A member that joins with the same `id` within that time gets them back, and no other shard moves. Absences add up
    * until the member has run for this long without interruption. Requires an `id` of at most 256 bytes that stays the
    * same across restarts. Default 0; at most 24 days.
+   *
+   * - Each member's own value applies to its shards. A member that returns gets new fencing tokens. Members that join
+   *   or leave during the delay share the remaining shards.
+   * - The delay starts when the oldest member, which writes the plan, notices the departure. The plan records that time
+   *   by the servers' clock, so the members' clocks have no effect and the next planner continues the delay. If the
+   *   servers' clock steps and the planner then changes, the delay can end early or start again once.
+   * - The group forgets a member that stays away for another `rebalanceDelayMs` after its delay has ended. A member
+   *   that returns with a different `count` ends its delay.
+   * - While no member is running, no delay starts, and the servers may remove the plan. Without a plan, the first
+   *   members to return share all shards.
    */
   readonly rebalanceDelayMs?: number | undefined;
 }
@@ -42,12 +52,16 @@ export interface ShardsRunOptions extends ShardsRecoveryOptions {
 export interface ShardsOptions extends ShardsRecoveryOptions {
   /**
    * The number of shards, from 1 to 10,000. It must be the same for all members: a member with a different count gets
-   * no shards until the last member with the old count has left.
+   * no shards until the last member with the old count has left. The new count also waits until all old shards are
+   * released. If the plan is lost, no shard is assigned until former members have released theirs.
    */
   readonly count: number;
   /**
-   * Identifies this member to other clients. If several members have the same id, only the newest gets shards. Default
-   * `<hostname>:<pid>`; all live members with a default id get shards.
+   * Identifies this member to other clients. If several members have the same id, only the newest gets shards, and the
+   * oldest member logs a warning. Default `<hostname>:<pid>`; all live members with a default id get shards.
+   *
+   * A member with a default id gets shards once every older member on its host has responded to a liveness probe or is
+   * gone. That takes a tenth of a second, or up to a session timeout after a crash on that host.
    */
   readonly id?: string | undefined;
   /** This member's relative share, an integer from 1 to 1,000. Twice the weight gets twice the shards. Default 1. */

@@ -11,7 +11,10 @@ import {
 } from "@quorate/core/internal";
 import { acquireLease, retryTransient, type WaitQueue } from "@quorate/core/recipe";
 
-/** A shard that this member owns. Its lease is released automatically after the callback has stopped. */
+/**
+ * A shard that this member owns. Its lease is released automatically after the callback has stopped. `fencingToken`
+ * increases with each new owner of this shard. Different shards may have the same token.
+ */
 export interface Shard extends Pick<Lease, "fencingToken" | "validUntil" | "assertHeld" | "transaction"> {
   /** From 0 to `count - 1`. */
   readonly id: number;

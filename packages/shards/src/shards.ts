@@ -91,7 +91,9 @@ export class Shards {
 
   /**
    * Joins the group and calls `callback` for each shard that this member gets, until `signal` aborts or the client
-   * drains. Resolves after all shards have been released. Survives transient errors and session expiry.
+   * drains. Resolves after all shards have been released. Survives transient errors and session expiry. After a lost
+   * session or the deletion of its znode, the member rejoins when its callbacks have stopped, or after
+   * `drainTimeoutMs`.
    *
    * A callback should run until its `shard.signal` aborts; errors that it throws after that are ignored. If it returns
    * earlier, the shard stays with this member, and the callback runs again only after the shard moves or its lease is

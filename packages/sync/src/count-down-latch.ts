@@ -173,6 +173,7 @@ export class CountDownLatch {
   /**
    * Closes the latch again for all clients. One transaction deletes all count-downs and stores this instance's `count`,
    * which also resolves a count mismatch. A count-down that is in flight is counted either before or after the reset.
+   * If the response to the reset is lost, the count-downs that followed it are kept.
    *
    * @throws UnsupportedError, before anything is sent, if the driver does not support transactions; TooLargeError; as
    *   `wait()`

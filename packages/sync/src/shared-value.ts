@@ -35,6 +35,9 @@ const notApplied = (): "not-applied" => "not-applied";
  * computed from a deleted znode is never written to its replacement, unless the znode is recreated while the write is
  * in flight: the call then rejects with ZnodeReplacedError.
  *
+ * Concurrent changes through one instance conflict with each other. Their retries run one at a time, as do all changes
+ * beyond the first 64, so the number of requests grows linearly.
+ *
  * @example
  * ```ts
  * const limits = new SharedValue<{ rate: number }>(client, "/values/limits", { initial: { rate: 100 } });
@@ -87,8 +90,9 @@ export class SharedValue<Value = unknown, Input = Value> {
 
   /**
    * Replaces the value, even if the stored one is invalid or missing. Creates the znode and its parents if they are
-   * missing. Takes two round trips. After a lost response it succeeds if the znode holds the value, whichever client
-   * wrote it; `outcome: "unknown"` means that other clients have written since.
+   * missing. Takes two round trips. After a lost response, a call without `version` succeeds if the znode holds the
+   * value, whichever client wrote it; `outcome: "unknown"` means that other clients have written since. Without
+   * `version`, it also replaces the value of a recreated znode.
    *
    * @returns the value as readers will decode it
    * @throws SharedValueInvalidError, before anything is written; BadVersionError if `version` is not the current
@@ -146,6 +150,9 @@ export class SharedValue<Value = unknown, Input = Value> {
    * Updates the value atomically. `change` receives a copy of the current value, and either mutates it or returns a
    * replacement. It must have no side effects, because it runs again, after a random backoff, whenever there is a
    * version conflict. An unchanged value is not written.
+   *
+   * If the znode is recreated while `change` runs, `change` runs again with the new value. That check costs one extra
+   * round trip if `change` awaits I/O.
    *
    * @throws SharedValueInvalidError if the new value is invalid, or the stored one is (replace it with `set()`);
    *   NoNodeError as `get()`; errors of `change`; otherwise as `set()`

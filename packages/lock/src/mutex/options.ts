@@ -17,6 +17,9 @@ export interface ExclusiveLockOptions extends LockOptions {
    * How long the next holder waits after a holder has lost the lock without releasing it, in milliseconds. This gives
    * the previous holder's work time to stop. It adds a round trip to each acquisition, and works only among contenders
    * that set it. Default: no delay.
+   *
+   * The delay starts when the next holder reaches the front of the wait queue and detects the loss. It also applies to
+   * `tryAcquire()`.
    */
   readonly lockDelayMs?: number | undefined;
 }
@@ -33,12 +36,24 @@ export interface MutexOptions extends ExclusiveLockOptions {
    * Whether the owner that holds the lock can acquire it again without waiting. The owner is the `owner` option of the
    * call, else the enclosing `run()` callback of this mutex until it settles, else the owner given to `runAsOwner()`.
    * Reentrancy applies per `Mutex` object. Default: false, so a second `acquire()` waits until the first is released.
+   *
+   * Each acquisition returns its own lease, and the last release frees the lock. The `owner` option of `run()` also
+   * applies to this mutex in the callback. The callback owns no other lock.
    */
   readonly reentrant?: boolean | undefined;
   /**
    * Lets the tasks that use this `Mutex` object share one znode and pass the lock to each other without a request. The
    * value is the maximum number of consecutive holds before other contenders are served. Fencing tokens still increase;
    * read a token while you hold the lock. Default: each acquisition creates its own znode.
+   *
+   * - Tasks get the lock in order of arrival, each with its own lease. If the lock is lost, the waiting tasks enqueue
+   *   again. Other processes see one contender.
+   * - A task's token is the znode's `czxid` or a slightly higher zxid. If the tasks read their tokens, each hand-off
+   *   costs one small write that reserves a zxid. If no zxid is left before the next contender's, the next task
+   *   enqueues.
+   * - `lease.transaction()` fails after the task has released the lock. If a transaction is still in flight at the
+   *   release, the znode is deleted instead of handed off, so the servers finish that transaction before the next
+   *   holder starts.
    */
   readonly handOffs?: number | undefined;
 }

@@ -64,7 +64,7 @@ export interface BarrierRound {
  * `DistributedDoubleBarrier`: an ephemeral `<path>/<uuid>` for each member, and `<path>/ready`.
  *
  * Each instance is one member, in one round at a time. The data of `ready` and of `<path>` records who took part in a
- * round. Requires a driver with transactions.
+ * round. Requires a driver with transactions. If all members of a round die, the next member to enter cleans up.
  *
  * @example
  * ```ts
@@ -132,7 +132,7 @@ export class DoubleBarrier {
 
   /**
    * Leaves, and waits until all members of the round have left or died. After a timeout or an abort this member has
-   * still left, but no longer waits for the others.
+   * still left, but no longer waits for the others. Members leave one at a time, so a large round takes longer to end.
    *
    * @throws LeaseLostError if this member was lost while inside, which the others see in `lost`; TimeoutError,
    *   AbortedError; InvalidArgumentError if it has not entered; ServerError; ClosedError

@@ -41,8 +41,9 @@ interface Waiter {
 }
 
 /**
- * Hands out 64-bit ids that are unique among all generators of one path. It reserves blocks of an `AtomicCounter`, and
- * fetches the next block when half of the current one is used. The ids of one generator increase, with gaps.
+ * Hands out 64-bit ids that are unique among all generators of one path. It reserves blocks of an `AtomicCounter` in
+ * the `"int64"` layout, and fetches the next block when half of the current one is used. The ids of one generator
+ * increase, with gaps. If fetching ahead fails, it logs a warning and retries when its ids run out.
  *
  * @example
  * ```ts

@@ -13,7 +13,10 @@ import { type CallOptions, type ErrorContext, retryAcrossSessions, withDeadline 
 import { type ClaimedId, claimId } from "./claim-id.ts";
 
 export interface WorkerIdOptions extends CallOptions {
-  /** The number of ids, from 1 to 2^32. Default 1024, for the ten worker bits of a snowflake id. */
+  /**
+   * The number of ids, from 1 to 2^32. Default 1024, for the ten worker bits of a snowflake id. Processes with
+   * different counts still get different ids.
+   */
   readonly count?: number | undefined;
   /** What happens to the lease when the connection is lost. Default `"hold-until-deadline"`. */
   readonly onSuspended?: SuspendedPolicy | undefined;
@@ -28,7 +31,8 @@ const workerIdOptions: OptionNames<WorkerIdOptions> = defineCallOptions({
 
 /**
  * A lease on a small number that no other process holds, such as the worker id of a snowflake generator. Ids are handed
- * out in rotation, so that a freed id is rarely the next one.
+ * out in rotation, so that a freed id is rarely the next one. That is not a guarantee: the rotation may be about to
+ * reach that id, it may be the only free one, and callers that start at the same moment choose at random.
  *
  * @example
  * ```ts
