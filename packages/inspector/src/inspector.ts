@@ -28,6 +28,9 @@ export interface InspectorOptions extends InspectionOptions {
 /**
  * Creates an inspector. The tree loads in the background, and the page shows what has loaded so far.
  *
+ * `signal` and `timeoutMs` (default: none) limit the wait for a connection. Aborting the signal later stops the
+ * inspection.
+ *
  * @example
  * ```ts
  * import { createServer } from "node:http";

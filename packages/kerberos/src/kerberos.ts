@@ -17,6 +17,9 @@ const wrongClient =
  * If the principal has no credentials and never had any, `connect()` rejects immediately. Otherwise the client logs a
  * failure to get a ticket, and retries.
  *
+ * With a keytab, a reconnect after half of a ticket's life first contacts the KDC. A KDC that rejects the connection
+ * causes no delay, but one that does not respond can outlast the session timeout. Open connections are not affected.
+ *
  * @throws InvalidArgumentError; UnsupportedError if the npm package `kerberos` cannot be loaded
  */
 export function kerberos(options: KerberosOptions = {}): Auth {

@@ -8,7 +8,7 @@ export interface KerberosOptions {
   /**
    * The client's principal, such as `orders@EXAMPLE.COM`. Default: the principal of the ticket cache or, without a
    * cache, the first one in the client keytab. Set it in production: otherwise another user's cached ticket overrides
-   * the keytab.
+   * the keytab. With `principal`, such a ticket is an error.
    */
   readonly principal?: string | undefined;
   /** The service name in the servers' principals. Default `"zookeeper"`. */

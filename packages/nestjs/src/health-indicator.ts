@@ -18,7 +18,7 @@ export class QuorateHealthIndicator {
   }
 
   /**
-   * Sends no request and never throws.
+   * Sends no request and never throws. With terminus, call `health.check([() => indicator.check()])`.
    *
    * @param key the name of the entry in the result. Default `zookeeper`.
    */

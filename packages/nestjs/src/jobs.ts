@@ -30,6 +30,9 @@ const jobsKey = Symbol("Quorate jobs");
  * If the method throws, the module logs the error, resigns, and contends again after a delay that doubles from 1 s to
  * 30 s.
  *
+ * Startup fails if the class is request-scoped or transient. In a lazy-loaded module, for which Nest runs no hooks, the
+ * method never starts. Two providers that inherit the method compete like two processes, and startup logs a warning.
+ *
  * @throws InvalidArgumentError on an invalid path; an invalid option fails the application's start
  */
 export function RunAsLeader(path: string, options: LeaderLatchOptions = {}): MethodDecorator {
@@ -52,6 +55,8 @@ export function RunAsLeader(path: string, options: LeaderLatchOptions = {}): Met
 /**
  * Calls the method, with the `ScheduledRun`, at each scheduled time in one of the processes that share `path`. If the
  * method throws, the error is logged and the run is recorded as `failed`. Shutdown waits for a run in progress.
+ *
+ * The rules of {@link RunAsLeader} for scopes, lazy-loaded modules and subclasses also apply.
  *
  * @throws InvalidArgumentError on an invalid path; an invalid option fails the application's start
  */

@@ -10,6 +10,12 @@ export interface QuorateModuleOptions extends ConnectOptions {
    * The total time in milliseconds that shutdown waits for `client.drain()` and for decorated methods. After that, the
    * module logs the methods that are still running and closes the client, which aborts their leases. A registered
    * instance keeps serving for the first half of this time, at most for 5 s. Default 10,000.
+   *
+   * The HTTP server gets at least 1 s for its requests. If the time ends there, calls that wait for a lock reject with
+   * AbortedError. Calls that hold a lock get one more second; then the client closes early, and they reject too.
+   *
+   * The time in the application's own hooks does not count. But during shutdown no call waits longer for a lock than
+   * this timeout or 1 s, whichever is more.
    */
   readonly shutdownTimeoutMs?: number | undefined;
   /** Default: Nest's `Logger`, with the context `Quorate`. `false` logs nothing. */

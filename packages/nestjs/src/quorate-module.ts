@@ -30,7 +30,7 @@ const hooks = Symbol("Quorate hooks");
  *
  * Methods with `@RunAsLeader()` and `@RunOnSchedule()` start after all `onApplicationBootstrap()` hooks. Shutdown
  * starts with `client.drain()`, before the `onModuleDestroy()` hooks. The client closes after the
- * `onApplicationShutdown()` hooks.
+ * `onApplicationShutdown()` hooks. The order of the application's imports does not affect this.
  *
  * @example
  * ```ts
@@ -62,6 +62,8 @@ export class QuorateModule {
    * Replaces `forRoot()` in a unit test, and needs no server. Methods with `@WithLock()` run under locks within this
    * application, and their leases have no `transaction()`. Leader and scheduled methods do not start: call them
    * directly. It provides no `Client`.
+   *
+   * A testing module with `useMocker()` does not need this import if the mocker returns an object for every token.
    */
   static forTesting(): DynamicModule {
     const locks: Provider = {

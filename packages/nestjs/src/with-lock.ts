@@ -34,7 +34,11 @@ export const lockRunner: unique symbol = Symbol(
 /**
  * Runs each call of the method under a `Mutex`. The method becomes asynchronous; `currentLease()` returns its lease. A
  * call from inside a method that holds the same path shares that method's lock. Several such calls run one at a time,
- * in the order of the calls.
+ * in the order of the calls, and `timeoutMs` limits that wait too. A nested call that its caller does not await runs
+ * concurrently with the rest of the caller.
+ *
+ * It works in providers and controllers of any scope, also from `useFactory`, except for a factory in a lazy-loaded
+ * module. It combines with other decorators, such as `@Get()`, in either order.
  *
  * The call rejects as `Mutex.run()` does: with the method's error, with LeaseLostError if the lock was lost before the
  * method ended, with TimeoutError, and with AbortedError if it outlasts shutdown.

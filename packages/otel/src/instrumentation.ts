@@ -13,7 +13,7 @@ export interface QuorateInstrumentationConfig {
   readonly enabled?: boolean;
   /**
    * Returns the value of the `quorate.lease.path` metric attribute. Each value creates its own time series, so keep the
-   * cardinality low. Default: metrics have only the kind of lock.
+   * cardinality low: return undefined to omit a path. Default: metrics have only the kind of lock.
    */
   readonly metricPath?: (resource: LeasedResource) => string | undefined;
   /**
@@ -26,6 +26,16 @@ export interface QuorateInstrumentationConfig {
 /**
  * OpenTelemetry metrics and spans for all Quorate clients in this process. Pass it to `registerInstrumentations()` or
  * `NodeSDK`. Create it before the first `connect()`, because it does not count clients and leases that already exist.
+ *
+ * - The series of leadership terms starts at 0, so that `increase()` sees a process's first term, unless it begins
+ *   before the first scrape. Other kinds, and series with a `metricPath`, start at 0 when a contender first waits.
+ * - A candidate that yields to one with a higher priority may count as an acquisition.
+ * - A quorum sync counts as one `sync`. A call that keeps running, such as `queue.run()`, is the caller of its requests
+ *   until it ends.
+ * - `db.*` and `error.type` are stable names of the semantic conventions 1.45, which register no `db.system.name` for
+ *   ZooKeeper. `server.address` is not set, because a request may be retried on several servers.
+ * - The SDK has no API to end a series, so the instrumentation clears the SDK's private state for its own gauges. With
+ *   an SDK whose state it does not recognize, an ended series has the value `NaN`.
  *
  * @example
  * ```ts
@@ -87,8 +97,8 @@ export class QuorateInstrumentation {
   }
 
   /**
-   * Exports a queue's item counts and progress, until its client is closed. Each export lists the queue, so call this
-   * in only one process, preferably one that outlives the consumers.
+   * Exports a queue's item counts and progress, until its client is closed. Each export takes four requests, of which
+   * two are listings. So call this in only one process, preferably one that outlives the consumers.
    *
    * @returns a function that stops the export
    */
@@ -98,8 +108,8 @@ export class QuorateInstrumentation {
   }
 
   /**
-   * Exports the time at which a schedule's next run is due, until its client is closed. Each export costs two reads.
-   * This process does not have to call `run()`.
+   * Exports the time at which a schedule's next run is due, and its consecutive failures, until its client is closed.
+   * Each export calls `dueAt()` and `history()`. This process does not have to call `run()`.
    *
    * @returns a function that stops the export
    */

@@ -84,7 +84,8 @@ export async function edit(
 }
 
 /**
- * Restores `version`. With `current`, it does so only if the configuration is still at that version.
+ * Restores `version`. With `current`, it does so only if the configuration is still at that version. The page offers
+ * no choice of format here: to restore a version in another format, the user pastes it into the editor.
  *
  * @throws ChangeRefusedError if the earlier version fails validation; BadVersionError
  */

@@ -1,6 +1,11 @@
 import { checkInteger } from "@quorate/core/internal";
 
-/** How long a condition may last before it is a problem. */
+/**
+ * How long a condition may last before it is a problem, in milliseconds.
+ *
+ * The servers do not store when a lock changed hands, an item left a queue or a shard lost its owner. Such an event
+ * counts from the next write in the subtree, or else from the start of the inspector.
+ */
 export interface ThresholdOptions {
   /** How late a scheduled or triggered run may start. Default 60,000. */
   readonly overdueAfterMs?: number | undefined;
