@@ -232,6 +232,8 @@ export interface CacheOptions {
   /**
    * Whether to include znodes that the client has no read permission for. They are marked `unreadable`, and their
    * creation and deletion are reported. Default false: only those that were readable earlier are included.
+   *
+   * A znode that was never readable has no data, and every number in its `stat` is -1.
    */
   readonly unreadable?: boolean | undefined;
   /** In mode `"tree"`, how many levels below the root to cache. Default: all. */

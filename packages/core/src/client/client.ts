@@ -259,6 +259,11 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
    * Keeps an in-memory copy of a znode, its children or its subtree (the default). Resolves when the initial load is
    * complete. If the root does not exist, the cache stays empty until it is created.
    *
+   * The server sends no events for ACL changes, so every 5 seconds the client polls the next 8 readable and 8
+   * unreadable znodes, and after a reconnect all of them. A cached znode that becomes unreadable keeps its last state,
+   * and the cache marks it `unreadable` and logs that. If the znode becomes readable again or is deleted, the cache is
+   * updated on the next write to the znode or on the next poll.
+   *
    * @example
    * ```ts
    * const cache = await client.cache("/app");

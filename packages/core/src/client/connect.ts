@@ -10,6 +10,14 @@ import { type ConnectOptions, resolveOptions } from "./options.ts";
  * Connects to a ZooKeeper ensemble and resolves when a session is open. With `waitForSession: false` it resolves
  * immediately, and the client's calls wait for a connection.
  *
+ * `dns-srv://_zookeeper._tcp.example.com/chroot` takes the servers from DNS SRV records, and ignores their priorities
+ * and weights. The client repeats the lookup every minute, or every two seconds while it is disconnected. If the
+ * connected server is removed from the records, the client keeps using it until the connection ends.
+ *
+ * The client extends a short name according to `search`, `domain` and `ndots` of `/etc/resolv.conf`, and the variables
+ * `LOCALDOMAIN` and `RES_OPTIONS`. Once a full name has returned records, it queries only that name. A name that ends
+ * with a dot is never extended. On Windows, use the full name.
+ *
  * @example
  * ```ts
  * const client = await connect("zk1:2181,zk2:2181,zk3:2181/myapp", { sessionTimeoutMs: 10_000 });

@@ -21,7 +21,13 @@ import { type Auth, credentialsOf } from "./auth.ts";
 
 /** The options of `connect()`. */
 export interface ConnectOptions {
-  /** The requested session timeout, in milliseconds. The server clamps it to its own limits. Default 10 000. */
+  /**
+   * The requested session timeout, in milliseconds. The server clamps it to its own limits. Default 10 000.
+   *
+   * The client counts the timeout from the moment it requests the session. If overloaded servers take longer to respond
+   * than the timeout minus the margin, the session is already lost when the response arrives, and the client requests
+   * another.
+   */
   readonly sessionTimeoutMs?: number | undefined;
   /** The timeout for the whole `connect()` call, in milliseconds. Default 15 000. */
   readonly connectTimeoutMs?: number | undefined;
@@ -65,9 +71,20 @@ export interface ConnectOptions {
   /** Whether to accept a read-only server, which has lost its quorum. Default false. */
   readonly readOnly?: boolean | undefined;
   /**
-   * Whether the client watches the ensemble's configuration, to discover servers that a reconfig adds and rebalance
-   * onto them. The configured servers always stay in the list. A discovered server is used only after it has proved
-   * reachable. Default false.
+   * Whether the client watches `/zookeeper/config`, to discover servers that a reconfig adds. The configured servers
+   * always stay in the list. Default false.
+   *
+   * - The client uses a new member only after it has verified that the member's address leads to the same ensemble. It
+   *   opens a session without credentials for this, so discovery does not work if the servers reject such sessions.
+   * - Each member is verified independently, for at most `connectTimeoutMs`.
+   * - The client accepts loopback addresses only if it is itself connected over one. It replaces a wildcard address
+   *   with the member's first quorum host.
+   * - Since ZooKeeper 3.10 a member may also list a secure port, which only a client with `tls` uses. Such a client
+   *   accepts a member without a secure port only if its client port serves TLS.
+   *
+   * When the ensemble grows, each client moves to a new server with a probability that balances the load. It first
+   * waits for a random fraction of its session timeout, and until no request is in flight. It keeps its session, and
+   * its state changes once to `suspended` and back to `connected`.
    */
   readonly followEnsemble?: boolean | undefined;
   /**
@@ -89,8 +106,18 @@ export interface ConnectOptions {
   /** Default `wireDriver()`, which implements the protocol in TypeScript. */
   readonly driver?: Driver | undefined;
   /**
-   * Receives all log messages: pino, winston, a logger of NestJS, `console`, or any `Logger`. `false` logs nothing. By
-   * default, errors and the warnings that need a person go to stderr, at a limited rate.
+   * Receives all log messages, without a rate limit. Errors that it throws are ignored. `false` logs nothing.
+   *
+   * - pino gets the details as fields, with the error as `err` and bigints as strings.
+   * - winston gets the details as fields, with an error's `message`, `stack` and `cause`, and bigints as strings.
+   * - A logger of NestJS gets one string with the message, the details and the stack traces.
+   * - `console` and any other `Logger` get `(message, details)`. An error is in `details.error`, `details.cause` or
+   *   `details.reason`.
+   *
+   * By default, errors and the warnings that need a person go to stderr; routine events, such as a reconnect within two
+   * seconds, print nothing. Each message is one line, with control characters escaped, followed by indented stack
+   * traces. In one minute, a process prints at most 30 errors and 30 warnings, and at most 5 that differ only in their
+   * numbers. It prints the number of suppressed messages at the end of that minute, or when it exits.
    */
   readonly logger?: Logger | NestStyleLogger | false | undefined;
   /** The source of ids, shuffles and jitter. Default `systemRandom`. */

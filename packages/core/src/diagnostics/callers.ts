@@ -9,7 +9,10 @@ import { channel } from "node:diagnostics_channel";
 
 /** The message of the `quorate:shared` channel, which announces work that serves any number of calls. */
 export interface SharedTrace {
-  /** The messages that those calls have published on `quorate:caller`. Empty for background work. */
+  /**
+   * The messages that those calls have published on `quorate:caller`, each in its call's asynchronous context. Empty
+   * for background work.
+   */
   readonly callers: readonly object[];
   /**
    * Starts the work. A subscriber may replace it with a function that calls it once, synchronously, in another context.

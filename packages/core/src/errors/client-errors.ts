@@ -98,7 +98,22 @@ export interface ConnectAttempt {
   readonly cause: Error;
 }
 
-/** An argument or option is invalid. Nothing was sent. */
+/**
+ * An argument or option is invalid. Nothing was sent.
+ *
+ * An unknown option is invalid too. A call accepts another call's options object for its `signal` and `timeoutMs`, but
+ * rejects these safety options unless it supports them:
+ *
+ * - `version`, `ifVersion`, `fromConfig` and `with`, in every write
+ * - `acl`, `mode`, `ttlMs`, `protected` and `healthCheck`, in every write except a delete, and in every wait for a
+ *   lease
+ * - `quorum`, in every call except the client's own writes
+ * - `id`, in a queue's `put()` and a counter's additions
+ *
+ * An option of the last three groups is accepted if an earlier call has already applied it from the same object. For
+ * example, `set()` accepts an object whose `acl` a `create()` has used. Class instances and inherited properties are
+ * checked only for safety options, so an `AbortController` or a `Request` can be passed as options.
+ */
 export class InvalidArgumentError extends QuorateError {
   static override readonly name: string = "InvalidArgumentError";
   readonly code = "INVALID_ARGUMENT";

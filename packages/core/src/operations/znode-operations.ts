@@ -286,7 +286,8 @@ export abstract class ZnodeOperations implements BasicOperations {
    *
    * A plain sync is not a quorum operation (ZOOKEEPER-1675). The leader responds immediately, possibly before it has
    * applied a write that another server has already acknowledged. A deposed leader responds too, until it notices. With
-   * `quorum: true` later reads miss nothing, at the cost of one write.
+   * `quorum: true` later reads miss nothing, at the cost of one write that the leader rejects. That write needs no
+   * permission, even on servers with `enableEagerACLCheck`.
    */
   async sync(path: string, options: SyncOptions = {}): Promise<void> {
     validatePath(path, "sync");

@@ -193,6 +193,9 @@ export class EmbeddedServer implements AsyncDisposable {
   /**
    * Sets the number of the next sequential child of a znode, as if it had had that many children.
    *
+   * From version 3.6 on, the counter stays at 2^31 - 1, and only concurrent creates or creates in one multi get
+   * negative numbers. Before 3.6 it wraps.
+   *
    * @throws EmbeddedServerError if the znode does not exist, or `next` is not within 0 to 2^31 - 1
    */
   setSequenceCounter(path: string, next: number): void {
@@ -234,8 +237,8 @@ export class EmbeddedServer implements AsyncDisposable {
    * Closes every connection and the port. Idempotent. A closed server cannot be restarted.
    *
    * @throws EmbeddedServerError after closing, if a session owns or owned enough ephemeral znodes to break a real
-   *   ensemble, which happens when their paths exceed twice `maxRequestBytes`. Once such a session ends, the server
-   *   stops serving clients.
+   *   ensemble, which happens when their paths exceed twice `maxRequestBytes` (from version 3.6 on). Once such a
+   *   session ends, the server stops serving clients.
    */
   close(): Promise<void> {
     this.#closing ??= this.#close();

@@ -32,6 +32,15 @@ export interface EmbeddedServerOptions {
   /**
    * Whether to emulate ClickHouse Keeper instead of ZooKeeper. Cannot be used with `version`, SASL or `enforceQuota`.
    * Default false.
+   *
+   * The model is based on Keeper's source. An unsupported request, such as SASL, closes the connection. Events and
+   * `exists` need no read permission. `readOnly()` and `restart()` also behave differently.
+   *
+   * The model omits Keeper's own requests, `/keeper/config`, and the containers and TTL nodes of recent releases. It
+   * keeps ZooKeeper's rules for ACL schemes, path validation, the order of children, several watches on one path, and
+   * the format of four-letter words. A simulated ensemble also keeps ZooKeeper's replication and elections. When one of
+   * its members loses the leader, the writes in flight fail with `OPERATION_TIMEOUT`, although the next leader may
+   * commit them.
    */
   readonly keeper?: boolean | EmbeddedKeeperOptions;
   /** ZooKeeper's `tickTime`, in milliseconds. Sessions expire on tick boundaries. Default 500. */
@@ -67,6 +76,17 @@ export interface EmbeddedServerOptions {
   /**
    * Whether hard quotas in `/zookeeper/quota` reject writes, as with `zookeeper.enforceQuota`. Requires version 3.7 or
    * later. Default false.
+   *
+   * Each operation of a multi is checked against the usage before the multi. To set a quota, create the two znodes that
+   * ZooKeeper's `setquota` command would create. The example allows `/jobs` and one znode below it.
+   *
+   * @example
+   * ```ts
+   * const limits = "count=-1,bytes=-1=;byteHardLimit=-1;countHardLimit=2";
+   * await client.create("/jobs");
+   * await client.create("/zookeeper/quota/jobs/zookeeper_limits", limits, { parents: true });
+   * await client.create("/zookeeper/quota/jobs/zookeeper_stats", "count=0,bytes=0");
+   * ```
    */
   readonly enforceQuota?: boolean;
   /** A client with more unread bytes than this loses its connection at the next watch event. Default 8 MiB. */

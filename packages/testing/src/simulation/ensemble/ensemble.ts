@@ -41,7 +41,7 @@ export interface EnsembleSettings
   readonly members?: number;
   /**
    * ZooKeeper's `readonlymode.enabled`: after 2 s without a leader, a member serves reads to clients with the option
-   * `readOnly`. Default false.
+   * `readOnly`. Before version 3.7 it also resumes their ordinary sessions. Default false.
    */
   readonly readOnlyMode?: boolean;
 }
@@ -199,6 +199,10 @@ export class SimulatedEnsemble {
    * Stops all members, replaces their data with a backup, and starts them. The backup's sessions return with their
    * ephemeral znodes, and later sessions are unknown. The next epoch follows the backup's, so if there was an election
    * in between, zxids go back and repeat.
+   *
+   * Without such an election, zxids jump forward. A connected client then resumes its session on the old data, if the
+   * backup contains the session and the downtime was shorter than the session timeout. After an election, the servers
+   * reject a client that has seen a later zxid, until it gives up its session and opens a new one.
    *
    * @throws RangeError if this ensemble did not take the snapshot
    */

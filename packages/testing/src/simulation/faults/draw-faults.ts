@@ -34,7 +34,20 @@ export interface RunPlan {
   readonly skipped: ReadonlySet<number>;
 }
 
-/** A class of faults for `world.faults()`. docs/testing/simulation.md describes each. */
+/**
+ * A class of faults for `world.faults()`. A fault lasts up to 20 s.
+ *
+ * - `outages`: faults of servers, connections and processes. With the option `keeper`, they include graceful shutdowns.
+ * - `quiet-periods`: `world.waitWhileQuiet()` blocks. At the end, the servers delete their empty containers.
+ * - `eager-reaping`: the servers delete each container within 50 ms after its last child is deleted.
+ * - `deletes`: an operator deletes a znode or a subtree in one transaction, often right after a client's write.
+ * - `restores`: all servers stop, and restart from a backup that is up to 10 s old.
+ * - `clock-steps`: a process's wall clock jumps forward or back by 3 s, 20 minutes or a day, and is corrected later.
+ * - `server-clock-steps`: the same for a server.
+ * - `crash-loops`: a process is killed and restarted every 0.2 to 1.5 s. Its old sessions remain until they time out.
+ * - `throttling`: one server or all reject some or all requests with `THROTTLED_OP`, while sessions stay alive. Only
+ *   ZooKeeper 3.7 and later throttles, and only with `zookeeper.throttled_op_wait_time`.
+ */
 export type FaultKind =
   | "outages"
   | "quiet-periods"
@@ -61,7 +74,8 @@ const faultsByKind: Readonly<Record<FaultKind, readonly Fault[]>> = {
 
 export interface FaultOptions {
   /**
-   * The classes to draw from, each equally often. Default `["outages"]`: faults of servers, connections and processes.
+   * The classes to draw from, each equally often. For different rates, call `world.faults()` once for each list of
+   * kinds. Default `["outages"]`.
    */
   readonly kinds?: readonly FaultKind[];
   /** The subtrees that `"deletes"` targets. Default `["/"]`: any znode outside `/zookeeper`. */
