@@ -50,8 +50,12 @@ function isParsed(codec: CodecName | Codec): codec is ParsedCodecName {
  * - `yaml`: one YAML 1.2 document; needs the package `yaml`.
  * - `toml`: needs the package `smol-toml`.
  * - `properties`: Java's `.properties` in UTF-8, a flat object of strings; needs the package `dot-properties`.
- * - `text`: UTF-8. A leading byte order mark is removed.
+ * - `text`: a string. A leading byte order mark is removed.
  * - `bytes`: the bytes themselves.
+ *
+ * Text must be UTF-8, or UTF-16 with a byte order mark. Anything else is invalid, and the issue gives the position.
+ * Data that Apache Curator compressed with gzip is decompressed on read and compressed again on write. `bytes` and
+ * custom codecs receive the data unchanged.
  */
 export type CodecName = BuiltInCodecName | ParsedCodecName;
 

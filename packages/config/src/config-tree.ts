@@ -33,6 +33,22 @@ export interface TreeOptions extends OpenOptions<CodecName | Codec> {
    * `hosts[0]` are nested keys. With settings, the path is Spring's root, such as `/config`, and the settings select
    * the contexts under it. With `true`, each path is one context. Default false. Experimental: checked only against
    * Spring's source.
+   *
+   * The znodes of a context become these values:
+   *
+   * - `db/host` and `db.host` both become `{ db: { host } }`. If one context has both, `db/host` wins.
+   * - `levels[com.example]` becomes `{ levels: { "com.example": … } }`.
+   * - `hosts[0]` and `users[0].name` become arrays. The last context that has a list supplies the whole list.
+   * - `hosts[1]` without `hosts[0]` is invalid. For a map with numeric keys, write `codes.404`.
+   * - If an earlier context or `default` has a list `hosts`, then `hosts` with the data `a,b` becomes `["a", "b"]`.
+   * - `hosts/0` and `hosts.0` are list items if another context or `default` has such a list, and otherwise the key
+   *   `0`.
+   * - A leaf without data becomes `""`. Values are UTF-8. They are not trimmed, but a byte order mark is removed.
+   * - Keys keep their spelling: `max-size` does not override `maxSize`.
+   * - The data of `db` is ignored if any context has `db.host`, and so is the data of the context's own znode. The
+   *   client logs a warning with the paths of such znodes.
+   *
+   * A snapshot file that was written for other contexts, or for another order, is not used.
    */
   readonly springCloud?: boolean | SpringCloudSettings | undefined;
 }
@@ -40,7 +56,11 @@ export interface TreeOptions extends OpenOptions<CodecName | Codec> {
 /** One version of a tree. */
 export interface TreeVersion<Value> extends TreeOrigin {
   readonly value: Value;
-  /** The differences from the previous version that this iterator or listener received; empty for the first version. */
+  /**
+   * The differences from the previous version that this iterator or listener received; empty for the first version. If
+   * they would take more than 16 MiB (about 100,000 keys), there is a single change for the whole value, with an empty
+   * `path`.
+   */
   readonly changes: readonly TreeChange[];
 }
 
@@ -48,9 +68,10 @@ type Version<Value> = Published<Value, TreeOrigin>;
 
 /**
  * Watches a subtree as one nested, validated object. A znode with children becomes an object, and a leaf becomes its
- * data. Several subtrees form layers, in which later roots override earlier ones. The changes of one transaction appear
- * atomically, across all layers. A state that cannot be decoded or fails validation never reaches the application: the
- * last valid value is kept as a whole, and `invalid` describes the problem.
+ * data. If a znode with children also has data, the data must be an object, and the children override its keys. Several
+ * subtrees form layers, in which later roots override earlier ones. The changes of one transaction appear atomically,
+ * across all layers. A state that cannot be decoded or fails validation never reaches the application: the last valid
+ * value is kept as a whole, and `invalid` describes the problem.
  *
  * @example
  * ```ts
@@ -183,7 +204,11 @@ export class ConfigTree<Value = TreeValue> implements AsyncDisposable {
     return stoppable(options.signal, (signal) => this.#versions(signal));
   }
 
-  /** @returns a function that removes the listener, as `off()` does */
+  /**
+   * Adds a listener. An event without a listener never crashes the process.
+   *
+   * @returns a function that removes the listener, as `off()` does
+   */
   on<Type extends keyof ConfigEvents<TreeVersion<Value>>>(
     type: Type,
     listener: (event: ConfigEvents<TreeVersion<Value>>[Type]) => void,

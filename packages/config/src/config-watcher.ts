@@ -141,7 +141,7 @@ export class ConfigWatcher<Value = unknown, Input = Value> implements AsyncDispo
     });
   }
 
-  /** The latest valid value. It stays available after `close()`. */
+  /** The latest valid value. It is frozen, and reading it sends no request. It stays available after `close()`. */
   get value(): Value {
     return this.#live.version.value;
   }
@@ -164,6 +164,7 @@ export class ConfigWatcher<Value = unknown, Input = Value> implements AsyncDispo
 
   /**
    * Contains the path while the client has no read permission on the znode. The last valid value is kept, and is stale.
+   * `update()`, `set()` and `history()` reject with NoAuthError. The watcher resumes when the permission is restored.
    */
   get unreadable(): readonly string[] {
     return this.#live.unreadable;
@@ -199,7 +200,11 @@ export class ConfigWatcher<Value = unknown, Input = Value> implements AsyncDispo
     return this.#live.watch(options.signal);
   }
 
-  /** @returns a function that removes the listener, as `off()` does */
+  /**
+   * Adds a listener. An event without a listener never crashes the process.
+   *
+   * @returns a function that removes the listener, as `off()` does
+   */
   on<Type extends keyof ConfigEvents<ConfigVersion<Value>>>(
     type: Type,
     listener: (event: ConfigEvents<ConfigVersion<Value>>[Type]) => void,
@@ -217,8 +222,18 @@ export class ConfigWatcher<Value = unknown, Input = Value> implements AsyncDispo
   /**
    * Updates the value atomically. `change` receives a copy of the latest value, and either mutates it or returns a
    * replacement. It must have no side effects, because it runs again after each version conflict. The rest of the
-   * document is preserved, including comments and key order. When this resolves, `value` is the written value or a
-   * later one.
+   * document is preserved, including comments, key order, quoting and keys that the schema strips. When this resolves,
+   * `value` is the written value or a later one.
+   *
+   * These changes cannot be written as an in-place edit:
+   *
+   * - A changed number has more digits than JavaScript can represent, or lies between 2^53 and 10^21. In YAML, use a
+   *   `bigint`.
+   * - An anchored YAML value was changed but its alias was not. Change both.
+   * - The format cannot represent a value, such as `null` in TOML.
+   *
+   * If the response is lost, the client checks whether the write was applied. Without a history, finding its own value
+   * in the znode does not prove which client wrote it, so the outcome is unknown.
    *
    * @throws ConfigInvalidError, before anything is written, if the new value is invalid or cannot be written as an
    *   in-place edit, or if the stored value is invalid (replace it with `set()`); NoNodeError if there is no znode and
@@ -233,7 +248,8 @@ export class ConfigWatcher<Value = unknown, Input = Value> implements AsyncDispo
   }
 
   /**
-   * Replaces the value. Creates the znode and its parents if they are missing.
+   * Replaces the value with a new UTF-8 document, without the old comments. Creates the znode and its parents if they
+   * are missing. When this resolves, `value` is the written value or a later one.
    *
    * @throws as `update()`; BadVersionError, NoNodeError if `version` is not the znode's version
    */
@@ -248,7 +264,8 @@ export class ConfigWatcher<Value = unknown, Input = Value> implements AsyncDispo
   }
 
   /**
-   * Writes the bytes of an earlier version as a new version. Requires the `history` option.
+   * Writes the bytes of an earlier version as a new version. Requires the `history` option. If only the znode was
+   * recreated, its version numbers restart at 0 and can repeat in the history, but an mzxid stays unique.
    *
    * @param version a znode version (the newest in the history with this number), an mzxid, or an entry of `history()`
    * @throws VersionNotKeptError; ConfigInvalidError if that version fails validation now; as `set()`

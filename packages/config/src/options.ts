@@ -24,6 +24,10 @@ export interface OpenOptions<Codecs extends CodecName | Codec> extends CallOptio
   /**
    * A local file that stores the last valid state, so that the application can start while ZooKeeper is unreachable.
    * The data is not encrypted, so the file's mode is 0600. A missing directory is created with mode 0700.
+   *
+   * Each change replaces the file atomically. It is also used if the znode is invalid, missing or unreadable at
+   * startup. It is used only for the paths and the codec that it was written for, and only if it passes the schema.
+   * `snapshotError` reports a file that cannot be used or written.
    */
   readonly snapshotFile?: string | undefined;
   /**
@@ -40,23 +44,28 @@ const valueNames = { schema: true, default: true } as const;
 export interface HistorySettings {
   /**
    * How many versions to keep, including the current one: 1 to 1,000. `"stored"` is for tools that change another
-   * program's configuration: it uses the limit of the stored history, but at least 2, or 20 for a new history.
+   * program's configuration: it uses the limit of the stored history, but at least 2, or 20 for a new history. If the
+   * history stores no limit, one that has already dropped a version keeps its length, and any other grows up to 1,000
+   * versions.
    */
   readonly keep: number | "stored";
-  /** The path of the history. Default `/config/.history/app` for `/config/app`. */
+  /** The path of the history. Default `/config/.history/app` for `/config/app`. Required if the znode is `/`. */
   readonly path?: string | undefined;
 }
 
 const historyNames: OptionNames<HistorySettings> = defineOptions({ keep: true, path: true });
 
 export interface WatcherOptions<Codecs extends CodecName | Codec = CodecName | Codec> extends OpenOptions<Codecs> {
-  /** How many versions to keep in a history next to the znode, or the full settings. Default: no history. */
+  /**
+   * How many versions to keep in a history next to the znode, or the full settings. Default: no history. If another
+   * program writes the znode without a history, the next write with a history records that version too.
+   */
   readonly history?: number | HistorySettings | undefined;
   /** The author that the history records for this watcher's writes. */
   readonly author?: string | undefined;
   /**
-   * The ACL for a znode that this watcher creates. Default: the client's ACL. The history uses the same ACL as the
-   * znode.
+   * The ACL for a znode that this watcher creates, including missing parents. Default: the client's ACL. The history
+   * uses the same ACL as the znode.
    */
   readonly acl?: readonly Acl[] | undefined;
 }

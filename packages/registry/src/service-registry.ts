@@ -40,6 +40,10 @@ export interface RegistryOptions<Payload = unknown> {
    * Writes payloads as Spring Cloud Zookeeper's `ZookeeperInstance`, so that Spring reads their fields as `metadata`
    * and skips drained instances. Every Java service that reads such an entry needs that class. Default false: any Java
    * service can read the entries, but not their payloads.
+   *
+   * A drained instance gets `instance_status: "OUT_OF_SERVICE"` in its `metadata`. An instance without a `uriSpec` gets
+   * one for Spring's `getUri()`: `https` and the `sslPort` if there is one, and otherwise `http` and the `port`. That
+   * does not change the URLs that `resolve()` builds.
    */
   readonly springCloud?: boolean | undefined;
   /** Called with each invalid entry. Such entries are also logged, and discovery skips them. */
@@ -69,7 +73,8 @@ const discoverOptions: OptionNames<DiscoverOptions> = defineCallOptions({
 
 /**
  * Service registration and discovery, compatible with Apache Curator's ServiceDiscovery. Each instance is a JSON znode
- * at `<basePath>/<name>/<id>`.
+ * at `<basePath>/<name>/<id>`. A registry uses one server-side watch on the base path, and reads only the services that
+ * it has discovered.
  *
  * @example
  * ```ts
@@ -118,6 +123,13 @@ export class ServiceRegistry<Payload = unknown> implements AsyncDisposable {
    * Registers an instance until the registration is closed. Resolves when the entry exists, or when the first health
    * check has failed. Replaces an entry that another session left behind under the same id. Like
    * `EphemeralNode.keep()`, it leaves nothing behind if it rejects.
+   *
+   * Rejects the name of a Dubbo application, unless the payload has Dubbo's `@class`. The check lists the service's
+   * directory and reads at most ten entries, in up to three round trips. It skips a directory with more than 10,000
+   * entries, and cannot recognize an application that has no running instance. Without read permission, it only logs a
+   * warning. The check is repeated before each creation of the entry, and when a poll every 30 seconds shows that
+   * entries were added or removed. Above 120 entries, two checks are 250 ms apart for each entry: 500 seconds for
+   * 2,000.
    *
    * @throws InvalidArgumentError; InvalidEntryError if the payload fails validation; NodeExistsError if a persistent
    *   instance has the id; NoAuthError, TooLargeError and other permanent errors; TimeoutError; AbortedError;

@@ -10,6 +10,9 @@ export type { ComposedDispatcher, DispatcherOptions, ServiceDispatcher };
  * temporarily ejected. If there is no instance, the request fails with NoInstanceError. Close the dispatcher when you
  * are done.
  *
+ * `https://` uses the instance's `sslPort`, and the instance's `uriSpec` applies if it has one. The first request to a
+ * service waits for discovery for up to `timeoutMs` milliseconds, by default 10,000.
+ *
  * @throws InvalidArgumentError
  * @throws UnsupportedError on Bun, and on Deno unless the global `fetch` is undici's, because their own `fetch` ignores
  *   dispatchers

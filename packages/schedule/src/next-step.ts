@@ -9,7 +9,8 @@ export interface MisfirePolicy {
   /**
    * The policy for runs that could not start on time. Default `latest`.
    *
-   * - `none`: skips a run that is more than 60 seconds late, or was due before `run()` was called.
+   * - `none`: skips a run that is more than 60 seconds late for any reason, or was due before `run()` was called or
+   *   while another run was in progress.
    * - `latest`: executes only the most recent missed run.
    * - `all`: executes all missed runs in sequence, oldest first.
    */

@@ -21,7 +21,8 @@ export interface RunCoordinator {
    * gets `true`, however early or late the others call, because a claim does not expire.
    *
    * If the local clock is more than 60 seconds ahead of the server clock, the process logs a warning and yields to
-   * processes with a correct clock. After `client.drain()`, the result is always false.
+   * processes with a correct clock. If there is none, it skips up to two runs and then executes the task early. Runs
+   * that it executed early are not repeated at their real time. After `client.drain()`, the result is always false.
    *
    * @throws InvalidArgumentError if the key has another format; the errors of any write. node-cron then skips the run
    */

@@ -32,13 +32,15 @@ export interface ScheduleOptions extends ScheduleSpec, Partial<MisfirePolicy> {
   readonly historyLimit?: number | undefined;
   /**
    * After this many milliseconds, at most 2^31 - 1, the run's `signal` aborts with a TimeoutError and the run is
-   * recorded as `failed`. Later runs wait until the callback has stopped, but at most for one session timeout: after
-   * that, they may overlap it. Default: no timeout.
+   * recorded as `failed` and not repeated. The run's `assertHeld()` and `transaction()` throw that error. Later runs
+   * wait until the callback has stopped, but at most for one session timeout: after that, they may overlap it. Default:
+   * no timeout.
    */
   readonly runTimeoutMs?: number | undefined;
   /**
    * How many times an interrupted run is repeated, so that a run that kills its process does not block the schedule
-   * forever. Setting it makes `rerun` the default of `onInterrupted`. Default: no limit.
+   * forever. After that, the run stays `interrupted` with an `error`, and the schedule continues. Setting it makes
+   * `rerun` the default of `onInterrupted`. Default: no limit.
    */
   readonly maxReruns?: number | undefined;
 }
@@ -64,6 +66,11 @@ const scheduleOptions: OptionNames<ScheduleOptions> = defineOptions({
  *
  * `<path>/state` holds the spec and the recent runs, and `<path>/control` the pauses and triggers. Each process has an
  * ephemeral znode `<path>/_c_<uuid>-turn-<sequence>`.
+ *
+ * Time is the ZooKeeper leader's clock, sampled at each acquisition of the lease and then once a minute, plus monotonic
+ * time. If a wrong clock has left the state more than 5 seconds in the future, the process logs a warning and continues
+ * from the server time, without repeating a run. So if the clock was a day ahead for five minutes, those five minutes
+ * have no runs the next day.
  *
  * @example
  * ```ts
@@ -112,11 +119,11 @@ export class Schedule {
    * and the schedule continues.
    *
    * Resolves after `signal` aborts or the client drains. The process then claims no more runs, but waits for a running
-   * callback and records its outcome.
-   * If the callback then throws the signal's reason or an `AbortError`, the run counts as interrupted. Any
-   * other error is logged and recorded. With `onInterrupted: "rerun"`, another process repeats the run in both cases.
-   * The run's own `signal` aborts only if this process may have lost the lease, or after
-   * `runTimeoutMs`.
+   * callback and records its outcome. If the callback then throws the signal's reason or an `AbortError`, the run
+   * counts as interrupted. Any other error is logged and recorded. With `onInterrupted: "rerun"`, another process
+   * repeats the run in both cases.
+   *
+   * The run's own `signal` aborts only if this process may have lost the lease, or after `runTimeoutMs`.
    *
    * @throws UnsupportedError if the driver has no transactions, like the native driver; a permanent error such as
    *   NoAuthError; ClosedError if the client is closed
@@ -163,6 +170,13 @@ export class Schedule {
    * during the pause are skipped, whatever `catchUp` is. A run in progress continues. Does nothing if the schedule is
    * already paused.
    *
+   * The pause begins and ends by the leader's clock. A paused schedule writes nothing, so the skipped runs appear in
+   * the history after `resume()` or with a triggered run. The schedule remembers 100 pauses, and merges the oldest ones
+   * beyond that. This skips additional runs only if no process ran during all of them.
+   *
+   * End a pause with `resume()`. If the znode `control` is deleted instead, only the lease holder remembers the pause,
+   * and another process treats its runs as missed.
+   *
    * @throws the errors of any write. It is safe to call again
    */
   pause(options: CallOptions = {}): Promise<void> {
@@ -189,6 +203,10 @@ export class Schedule {
    *
    * Resolves when the request is stored, with the run's `at`. Each call adds exactly one run, even if a response is
    * lost.
+   *
+   * A waiting rerun, and at most one due run, start before the triggered run. A scheduled run that becomes due during
+   * it starts afterwards: neither `onOverlap` nor the grace period of `catchUp: "none"` skips it. Of several, only the
+   * latest starts, unless `catchUp` is `all`. `onInterrupted`, `maxReruns` and `runTimeoutMs` apply as to any run.
    *
    * @throws TriggerLimitError if 100 triggered runs are waiting; the errors of any write. After an error with
    *   `outcome: "unknown"`, the run may have been requested

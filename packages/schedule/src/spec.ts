@@ -3,11 +3,24 @@ import { describeValue, invalidArgument, parseDurationMs, wallClockMs } from "@q
 import { Cron } from "croner";
 import { instant } from "./wall-clock.ts";
 
-/** When a schedule runs: at the times of a cron expression, or at a fixed interval. */
+/**
+ * When a schedule runs: at the times of a cron expression, or at a fixed interval.
+ *
+ * The spec in use is stored with the schedule. A process with a different spec replaces the stored one when it acquires
+ * the lease. Runs of the old spec that were due before that process joined are handled as usual, and the new spec
+ * applies from then on.
+ */
 export interface ScheduleSpec {
   /**
    * A cron expression with five fields, minutes first. A sixth field at the start is seconds, and a seventh at the end
    * is years. `@hourly`, `@daily`, `@weekly`, `@monthly` and `@yearly` are also accepted.
+   *
+   * An expression with a wildcard or a step in its hours, minutes or seconds runs whenever the local time matches. So
+   * `0-59/20 2 * * *` has no run on the day on which daylight saving time skips the 02:00 hour, and six runs on the day
+   * that repeats it. `0,20,40 2 * * *` has one run after the gap, and three in autumn.
+   *
+   * An expression whose year has passed is valid: `next()` returns an empty array, and `run()` logs a warning and waits
+   * for its signal.
    */
   readonly cron?: string | undefined;
   /**

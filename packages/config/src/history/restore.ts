@@ -9,6 +9,9 @@ import { setAtVersion } from "./version-gap.ts";
  * history continue. Does nothing if the znode has no history at the default path, or has already reached the history's
  * newest version.
  *
+ * `quorate import` calls this function. After any other kind of copy, the next write with a history restores the
+ * version. Both work only if the history is at most 2,000 versions ahead.
+ *
  * @returns false if the version could not be restored, in which case later versions restart at a lower number
  * @throws the errors of reading and writing; BadVersionError if another client writes concurrently
  */

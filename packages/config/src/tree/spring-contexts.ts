@@ -12,13 +12,18 @@ export interface SpringCloudSettings {
   /** The application's name: `spring.application.name`. Default: only the shared context is read. */
   readonly name?: string | undefined;
   /**
-   * The active profiles. Later ones override earlier ones. Without any, the profile `default` is read, except in the
-   * mode `"bootstrap"`.
+   * The active profiles: `spring.profiles.active`. Later ones override earlier ones. Without any, the profile `default`
+   * is read, except in the mode `"bootstrap"`.
    */
   readonly profiles?: readonly string[] | undefined;
-  /** The context that all applications share. Default `"application"`. */
+  /**
+   * The context that all applications share: `spring.cloud.zookeeper.config.default-context`. Without `mode`, a name
+   * that contains the profile separator is split into several contexts, with a warning. Default `"application"`.
+   */
   readonly defaultContext?: string | undefined;
-  /** The text between a context's name and a profile. Default `","`. */
+  /**
+   * The text between a context's name and a profile: `spring.cloud.zookeeper.config.profile-separator`. Default `","`.
+   */
   readonly profileSeparator?: string | undefined;
 }
 

@@ -5,8 +5,8 @@ import { type CallOptions } from "@quorate/core/recipe";
 export interface SetOptions extends CallOptions {
   /**
    * Writes only if the znode still has this version. Pass `config.version` itself or an entry of `history()`, which
-   * matches only that exact write. A number can also match a recreated znode, unless it is the number that this watcher
-   * returned last. Default: any version.
+   * matches only that exact write. A number can also match a recreated or restored znode, unless it is the number that
+   * this watcher last returned for the old znode. Default: any version.
    */
   readonly version?: number | ExpectedVersion | undefined;
   /** @deprecated Use `version`. */

@@ -141,13 +141,16 @@ const none: ReadonlySet<string> = new Set();
 export interface EjectionPolicy {
   /** The number of consecutive failures that eject an instance, at least 1. Default 5. */
   readonly failures?: number | undefined;
-  /** The length of the first ejection in milliseconds. It doubles with each further ejection. Default 30,000. */
+  /**
+   * The length of the first ejection in milliseconds. It doubles whenever the first call after an ejection fails.
+   * Default 30,000.
+   */
   readonly ejectionMs?: number | undefined;
   /** The maximum length of an ejection in milliseconds. Default 300,000. */
   readonly maxEjectionMs?: number | undefined;
   /**
    * The maximum fraction of enabled instances that may be ejected at the same time, from 0 to 1. The count is rounded
-   * down. Default 0.5.
+   * down. Default 0.5, so a sole instance is never ejected.
    */
   readonly maxFraction?: number | undefined;
 }

@@ -18,6 +18,9 @@ export interface PickContext {
  * A load-balancing strategy. It chooses one of the candidates, of which there is at least one. It should be pure: the
  * discovered service holds all state between picks, so that one strategy can serve any number of services.
  *
+ * `candidates` is the same array until something changes, so data derived from it can be cached in a `WeakMap`. If a
+ * strategy throws, the error is logged and a random instance is picked.
+ *
  * @returns the index of the candidate
  */
 export type Strategy<Payload = unknown> = (

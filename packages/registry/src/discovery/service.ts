@@ -79,7 +79,11 @@ export class Service<Payload = unknown> implements AsyncDisposable {
     void this.#processChanges();
   }
 
-  /** All registered instances that pass the filter, in no particular order. Drained and ejected ones are included. */
+  /**
+   * All registered instances that pass the filter, in no particular order. Drained and ejected ones are included. In a
+   * service of more than 32 entries, an entry that is deleted and recreated in one transaction is missing for one round
+   * trip.
+   */
   get instances(): readonly ServiceInstance<Payload>[] {
     return this.#current.instances;
   }
@@ -91,7 +95,8 @@ export class Service<Payload = unknown> implements AsyncDisposable {
 
   /**
    * Whether the view may be out of date by more than the changes in flight. True from a disconnect until the view has
-   * been resynchronized, while `source` is not `"server"`, and always after `close()`.
+   * been resynchronized, while the server is read-only or throttles the view's reads, while `source` is not `"server"`,
+   * and always after `close()`.
    */
   get stale(): boolean {
     return this.#stop.signal.aborted || this.#cache.stale;
@@ -118,6 +123,9 @@ export class Service<Payload = unknown> implements AsyncDisposable {
   /**
    * Picks an enabled instance with the strategy, or returns undefined if there is none. Skips ejected instances, unless
    * no other instance passes this call's filter. The pick counts as an outstanding call until it is reported.
+   *
+   * A pick is as fast with 10,000 instances as with 100, with two exceptions: `sticky()` scores all instances for each
+   * new key, and a filter function runs again on each pick.
    */
   pick(options: PickOptions<Payload> = {}): ServiceInstance<Payload> | undefined {
     checkOptions(options, pickOptions, { op: "pick", path: this.#options.path });

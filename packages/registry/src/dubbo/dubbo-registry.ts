@@ -59,8 +59,9 @@ export interface DubboRegistryOptions extends ProviderSelector {
 /** The options of `DubboRegistry.discover()`. The default strategy is `weighted(dubboWeight)`. */
 export interface DubboDiscoverOptions extends ViewOptions<DubboPayload>, ProviderSelector {
   /**
-   * The layout to read. `application` follows the interface's mapping to the instances of its applications, and
-   * applies no `override://` rules. Default `interface`.
+   * The layout to read. `application` follows the interface's mapping to the instances of its applications, and applies
+   * no `override://` rules. An instance with `remote` metadata is invalid if ZooKeeper has no metadata for its
+   * revision. Default `interface`.
    */
   readonly by?: "interface" | "application" | undefined;
 }
@@ -109,7 +110,8 @@ const registerOptions: OptionNames<DubboRegisterOptions> = defineCallOptions({
 });
 
 /**
- * Registration and discovery of Apache Dubbo's providers. It makes no remote calls.
+ * Registration and discovery of Apache Dubbo's providers. It makes no remote calls. All calls take an interface's plain
+ * name. As in Java, its directory is URL-encoded: `demo.Greeter$Iface` is at `/dubbo/demo.Greeter%24Iface`.
  *
  * @example
  * ```ts
@@ -166,7 +168,10 @@ export class DubboRegistry implements AsyncDisposable {
   /**
    * Registers a provider of an interface until the registration is closed. Resolves when the entry exists, or when the
    * first health check has failed. Logs a warning if Dubbo 3 consumers may skip the provider, because an application
-   * serves the interface now or later.
+   * serves the interface now or later. It also warns if it has no read permission to check that.
+   *
+   * The entry is an ephemeral znode below persistent directories. If these are deleted while the provider is
+   * registered, they return as container znodes, which the servers remove when they are empty.
    *
    * @throws InvalidArgumentError; NoAuthError and other permanent errors; TimeoutError; AbortedError; ClosedError
    */
@@ -184,6 +189,9 @@ export class DubboRegistry implements AsyncDisposable {
   /**
    * Discovers the providers of an interface, with the `override://` rules applied. Otherwise like
    * `ServiceRegistry.discover()`.
+   *
+   * If several znodes have the same protocol, address, port, path, group and version, as after a restart, the newest
+   * enabled one counts. A znode whose name is not a valid URL, or has more than 65,536 characters, is invalid.
    *
    * @throws InvalidArgumentError; NoAuthError without read permission for the providers or the rules; TimeoutError;
    *   AbortedError; ClosedError
@@ -214,7 +222,9 @@ export class DubboRegistry implements AsyncDisposable {
   }
 
   /**
-   * Discovers the instances of a Dubbo 3 application. Otherwise like `ServiceRegistry.discover()`.
+   * Discovers the instances of a Dubbo 3 application. Otherwise like `ServiceRegistry.discover()`. As in Dubbo, an
+   * instance without a revision is omitted. An instance is not picked if its metadata has `enabled: "false"`,
+   * `disabled: "true"` or `weight: "0"`.
    *
    * @throws InvalidArgumentError; NoAuthError without read permission for the application; TimeoutError; AbortedError;
    *   ClosedError
@@ -243,7 +253,8 @@ export class DubboRegistry implements AsyncDisposable {
   }
 
   /**
-   * Returns a live list of the interfaces that have a znode. Dubbo never removes these znodes.
+   * Returns a live list of the interfaces that have a znode. Dubbo never removes these znodes. If the applications are
+   * under the base path too, it omits those that a mapping names.
    *
    * @throws NoAuthError without read permission for the base path; TimeoutError; AbortedError; ClosedError
    */

@@ -26,11 +26,13 @@ export interface DubboPayload {
 export interface ProviderSelector {
   /** A group, several with commas between them, or `*` for any. Default: only providers without a group. */
   readonly group?: string | undefined;
-  /** A version, or `*` for any. Default: only providers without a version. */
+  /** A version, several with commas between them, or `*` for any. Default: only providers without a version. */
   readonly version?: string | undefined;
-  /** A protocol such as `tri`, or several with commas between them. Default: any. */
+  /** A protocol such as `tri`, several with commas between them, or `*` for any. Default: any. */
   readonly protocol?: string | undefined;
-  /** A value of `dubbo.tag`, or `*` for any. Default: only providers without a tag. */
+  /**
+   * A value of `dubbo.tag`, several with commas between them, or `*` for any. Default: only providers without a tag.
+   */
   readonly tag?: string | undefined;
 }
 

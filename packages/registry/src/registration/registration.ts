@@ -132,7 +132,8 @@ export class Registration<Payload = unknown> implements AsyncDisposable {
    * Updates the entry in place, so that watchers see one change. Omitted details keep their values. Set a port,
    * `payload` or `uriSpec` to undefined to remove it. Resolves when the servers have the change. A timeout or abort
    * does not cancel the update: it is applied as soon as there is a connection. While a newer process owns a `STATIC`
-   * or `PERMANENT` entry, the call resolves without writing. After `client.drain()`, the instance stays disabled.
+   * or `PERMANENT` entry, the call resolves without writing. While one owns a `DYNAMIC` entry, the call waits until the
+   * path is free. After `client.drain()`, the instance stays disabled.
    *
    * @throws InvalidArgumentError; InvalidEntryError if the payload fails validation; TooLargeError or NoAuthError, in
    *   which case the entry is unchanged; TimeoutError; AbortedError; ClosedError
@@ -184,7 +185,10 @@ export class Registration<Payload = unknown> implements AsyncDisposable {
 
 /** The details that may change while an instance is registered. */
 export interface InstanceDetails<Payload = unknown> {
-  /** A host name or IP address. Default: the address of the interface that reaches the ensemble. */
+  /**
+   * A host name or IP address. Default: the address of the interface that reaches the ensemble, with a warning if that
+   * is loopback.
+   */
   readonly address?: string | undefined;
   /** From 1 to 65535. */
   readonly port?: number | undefined;

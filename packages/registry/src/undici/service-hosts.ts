@@ -16,6 +16,11 @@ export interface HostOptions
   /**
    * Maps host names, without the suffix, to service names. Use it for a name that is not a valid host name, such as one
    * with a space, or to choose between names that differ only in case. Default: the host name is the service's name.
+   *
+   * URLs normalize host names: `Orders` becomes `orders`, and `Straße` becomes `xn--strae-oqa`. If both `orders` and
+   * `Orders` have instances, the dispatcher uses `orders` and logs a warning. If several names match and none matches
+   * exactly, the request fails with AmbiguousNameError. List a service such as `Orders` here if a process must find it
+   * in the snapshot file after a restart while ZooKeeper has lost its data.
    */
   readonly names?: Readonly<Record<string, string>> | undefined;
 }

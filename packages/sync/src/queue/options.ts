@@ -62,7 +62,8 @@ export interface PutOptions extends CallOptions {
   readonly delayMs?: number | undefined;
   /**
    * While an item with this key is waiting, delayed or claimed, the put adds nothing and resolves with
-   * `{ added: false }`. Any string with a `length` of at most 4,096. `putMany()` rejects this option.
+   * `{ added: false }`. Any string with a `length` of at most 4,096. `putMany()` rejects this option. A key adds two
+   * znodes to its item, and one read to each delivery.
    */
   readonly key?: string | undefined;
 }

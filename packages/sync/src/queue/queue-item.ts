@@ -28,7 +28,8 @@ export interface AckOptions extends CallOptions {
   /**
    * Adds writes that are applied atomically with the ack. If one of them fails, nothing is applied, the item is still
    * held, and the ServerError has the write's zero-based `index`. The function may be called again if the transaction
-   * is retried. Later calls on the item wait for the ack, so the function must not await them.
+   * is retried. Later calls on the item wait for the ack, so the function must not await them. The ack stops waiting
+   * for the function, and applies nothing, when its `signal`, its `timeoutMs` or `item.signal` ends it.
    */
   readonly with?: ((effects: Effects) => unknown) | undefined;
 }
@@ -55,7 +56,7 @@ const releaseOptions: OptionNames<ReleaseOptions> = defineOptions({ delayMs: tru
 export interface DeadLetterOptions extends CallOptions {
   /**
    * Why the item failed; `queue.failed.list()` returns it. It is truncated to a `length` of 1,024, and dropped with a
-   * warning if a quota or the request size limit leaves space only for the item.
+   * warning if a quota or the request size limit leaves space only for the item. If necessary, so is the key.
    */
   readonly reason?: string | undefined;
 }

@@ -129,7 +129,8 @@ export class Queue<Value = unknown, Input = Value> {
   }
 
   /**
-   * Adds a value unless an item with this `key` is waiting, delayed or claimed. A duplicate does not wait for capacity.
+   * Adds a value unless an item with this `key` is waiting, delayed or claimed. A duplicate does not wait for capacity,
+   * but may list the queue.
    *
    * @throws the errors of a put without a key. After `outcome: "unknown"`, repeating the put adds no second item while
    *   the first is in the queue.
@@ -151,6 +152,7 @@ export class Queue<Value = unknown, Input = Value> {
 
   /**
    * Adds several values atomically, at consecutive positions. A key identifies one item, so this call accepts none.
+   * Smaller puts of other Queue objects can overtake a put that waits for capacity, so a large call can starve.
    *
    * @throws the errors of `put()`
    */
