@@ -19,7 +19,7 @@ export {
 } from "./arguments/arguments.ts";
 export { describeValue } from "./arguments/describe-value.ts";
 export { checkInteger, checkNumber, invalidArgument } from "./arguments/ranges.ts";
-export { onAbort, onceAborted, pause } from "./async/abort.ts";
+export { onAbort, onceAborted, pause, untilAborted } from "./async/abort.ts";
 export { checkCallOptions, withCallerSignal, withDeadlineSignal } from "./async/deadline.ts";
 export { LatestValue, stoppable } from "./async/latest-value.ts";
 export { LinkedQueue } from "./async/linked-queue.ts";
@@ -35,6 +35,7 @@ export { guarded, guardedRandom } from "./diagnostics/logger.ts";
 export { hex, type LeasedResource, traced, type WaitTrace, waitChannel } from "./diagnostics/tracing.ts";
 export { isTransientAcrossSessions, isTransientError } from "./errors/classify.ts";
 export { describeError } from "./errors/describe-error.ts";
+export { asNotApplied, hasUnknownOutcome, withOutcome } from "./errors/outcome.ts";
 export { catchNoAuth, errorFromServer } from "./errors/server-errors.ts";
 export { quorumRead } from "./operations/quorum-read.ts";
 export { statAt } from "./operations/transaction.ts";
@@ -42,7 +43,6 @@ export { beforeClose } from "./recipe/before-close.ts";
 export { checkClient, describeType, requireCapability } from "./recipe/check-client.ts";
 export { cleanupTimeoutMs, deleteOwnNode, logFailedCleanup } from "./recipe/cleanup.ts";
 export {
-  asNotApplied,
   type CompareAndSetTransaction,
   isConnectionOrSessionLoss,
   isServerUnavailable,

@@ -1,5 +1,5 @@
-import { ClosedError, ServerError } from "@quorate/core";
-import { isConnectionOrSessionLoss } from "@quorate/core/internal";
+import { ServerError } from "@quorate/core";
+import { isConnectionOrSessionLoss, withOutcome } from "@quorate/core/internal";
 
 /** Tracks the attempts of one write, so that the error of a later request does not claim that nothing was applied. */
 export class WriteAttempts {
@@ -29,9 +29,7 @@ export class WriteAttempts {
       return await call(attempts);
     } catch (error) {
       if (attempts.#lost === undefined && !attempts.#isConfirmed) throw error;
-      if (error instanceof ServerError) throw attempts.#lost ?? error;
-      if (!(error instanceof ClosedError) || error.outcome === "unknown") throw error;
-      throw new ClosedError(error.message, { op: error.op, path: error.path, cause: error, outcome: "unknown" });
+      throw error instanceof ServerError ? (attempts.#lost ?? error) : withOutcome(error, "unknown");
     }
   }
 }

@@ -71,7 +71,7 @@ export function pause(delayMs: number, ...signals: readonly (AbortSignal | undef
   });
 }
 
-/** Resolves as soon as one of the signals aborts. */
+/** Resolves as soon as one of the signals aborts. It does not keep the process alive. */
 export function untilAborted(...signals: readonly AbortSignal[]): Promise<void> {
   return new Promise((resolve) => {
     const finish = (): void => {

@@ -1,5 +1,6 @@
 import type { MultiResult, Operation, OperationName, Reply } from "@quorate/protocol";
 import { soon } from "../async/promises.ts";
+import { hasUnknownOutcome } from "../errors/outcome.ts";
 import { newStat } from "../znode/new-stat.ts";
 import { parentPath } from "../znode/path.ts";
 import { ReadBatch } from "./read-batch.ts";
@@ -80,8 +81,7 @@ export class WriteBatcher {
     try {
       reply = await this.#route.request({ op: "multi", operations: pending.map(({ operation }) => operation) });
     } catch (error) {
-      const isUnknown = error instanceof Error && "outcome" in error && error.outcome === "unknown";
-      if (isUnknown) for (const { reject } of pending) reject(error);
+      if (hasUnknownOutcome(error)) for (const { reject } of pending) reject(error);
       // The transaction applied nothing, so resend each request to get its own result.
       else this.#sendEach(pending);
       return;

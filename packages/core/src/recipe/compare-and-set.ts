@@ -2,7 +2,8 @@ import { type Acl, ErrorCode, type Stat } from "@quorate/protocol";
 import type { CallOptions } from "../async/deadline.ts";
 import type { Client } from "../client/client.ts";
 import { isTransientAcrossSessions } from "../errors/classify.ts";
-import { ClosedError, ConnectionLossError, SessionExpiredError } from "../errors/client-errors.ts";
+import { ConnectionLossError, SessionExpiredError } from "../errors/client-errors.ts";
+import { asNotApplied } from "../errors/outcome.ts";
 import { BadVersionError, ignoreNoNode, NodeExistsError, NoNodeError } from "../errors/server-errors.ts";
 import { quorumRead } from "../operations/quorum-read.ts";
 import { beforeLateWrite, type InternalCallOptions, storedVersion } from "../operations/request-executor.ts";
@@ -197,21 +198,6 @@ export function isServerUnavailable(error: unknown): boolean {
 /** True if the connection or the session was lost. The call may succeed on the next one. */
 export function isConnectionOrSessionLoss(error: unknown): error is ConnectionLossError | SessionExpiredError {
   return error instanceof ConnectionLossError || error instanceof SessionExpiredError;
-}
-
-/**
- * Sets `outcome: "not-applied"` on the error of a call that cannot have changed anything: a read, or a write that was
- * never sent.
- */
-export function asNotApplied(error: unknown): unknown {
-  if (error instanceof SessionExpiredError && error.outcome === "unknown") {
-    const { message, op, path, endedBy } = error;
-    return new SessionExpiredError(message, { op, path, endedBy, cause: error, outcome: "not-applied" });
-  }
-  const Loss = [ConnectionLossError, ClosedError].find((type) => error instanceof type);
-  if (Loss === undefined) return error;
-  const { message, op, path, outcome } = error as ConnectionLossError | ClosedError;
-  return outcome === "not-applied" ? error : new Loss(message, { op, path, cause: error, outcome: "not-applied" });
 }
 
 /**

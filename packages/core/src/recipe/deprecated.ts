@@ -84,6 +84,10 @@ export {
 } from "../errors/classify.ts";
 export {
   /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  asNotApplied,
+} from "../errors/outcome.ts";
+export {
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
   catchNoAuth as unlessUnreadable,
   /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
   errorFromServer,
@@ -185,8 +189,6 @@ export {
   deleteOwnNode as deleteOwn,
 } from "./cleanup.ts";
 export {
-  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
-  asNotApplied,
   /** @deprecated Use `CompareAndSetOptions`. */
   type CompareAndSetOptions as WriteOverOptions,
   /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */

@@ -1,5 +1,6 @@
-import { CreateMode, type MultiOperation, type Operation, QuorateError } from "@quorate/protocol";
+import { CreateMode, type MultiOperation, type Operation } from "@quorate/protocol";
 import { EphemeralLimitError } from "../errors/client-errors.ts";
+import { hasUnknownOutcome } from "../errors/outcome.ts";
 import { NoNodeError } from "../errors/server-errors.ts";
 import { timers } from "../time/timers.ts";
 import { nodeName, prefixesOf } from "../znode/path.ts";
@@ -107,7 +108,7 @@ export class EphemeralLedger {
       },
       (error: unknown) => {
         this.#inFlightBytes -= bytes;
-        if (isUnknown(error)) for (const write of writes) this.#mayBeApplied(write);
+        if (hasUnknownOutcome(error)) for (const write of writes) this.#mayBeApplied(write);
         else if (operation.op === "delete" && error instanceof NoNodeError) this.deleted(operation.path);
         if (bytes > 0) this.onFreed();
       },
@@ -262,8 +263,4 @@ function bytesOf({ path, flags }: Create): number {
 
 function isProtected(path: string): boolean {
   return nodeName(path).startsWith("_c_");
-}
-
-function isUnknown(error: unknown): boolean {
-  return QuorateError.isQuorateError(error) && "outcome" in error && error.outcome === "unknown";
 }

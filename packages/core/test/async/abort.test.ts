@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { listenersOf } from "../../../../test/support/listeners.ts";
-import { onAbort } from "../../src/async/abort.ts";
+import { onAbort, untilAborted } from "../../src/async/abort.ts";
 
 describe("onAbort()", () => {
   it("calls each listener once, in order, and registers only one listener on the signal", () => {
@@ -41,5 +41,18 @@ describe("onAbort()", () => {
     onAbort(controller.signal, () => onAbort(controller.signal, () => calls.push("during")));
     controller.abort();
     expect(calls).toEqual([]);
+  });
+});
+
+describe("untilAborted()", () => {
+  it("resolves whether a signal aborts before or after the call, and leaves no listener on the others", async () => {
+    const [first, second] = [new AbortController(), new AbortController()];
+    const listeners = listenersOf(first.signal);
+    const waiting = untilAborted(first.signal, second.signal);
+    expect(listeners.count).toBe(1);
+    second.abort();
+    await waiting;
+    await untilAborted(first.signal, second.signal);
+    expect(listeners.count).toBe(0);
   });
 });

@@ -1,6 +1,7 @@
-import { type Client, type Lease, type LeaseTransaction, QuorateError, type Session } from "@quorate/core";
+import { type Client, type Lease, type LeaseTransaction, type Session } from "@quorate/core";
 import {
   checkInteger,
+  hasUnknownOutcome,
   LinkedQueue,
   onAbort,
   onBehalfOf,
@@ -248,8 +249,4 @@ class TaskLease extends LeaseHandle {
     };
     return Object.assign(transaction, { commit: countingCommit });
   }
-}
-
-function hasUnknownOutcome(error: unknown): boolean {
-  return QuorateError.isQuorateError(error) && "outcome" in error && error.outcome === "unknown";
 }

@@ -1,4 +1,5 @@
 import type { Client } from "@quorate/core";
+import { hasUnknownOutcome } from "@quorate/core/internal";
 import { Command } from "commander";
 import { addConnectionOptions, addOutputOptions } from "./common-options.ts";
 import { type ConnectionOptions, withClient } from "./connection.ts";
@@ -133,8 +134,7 @@ export async function awaitWrite<T>(writing: Promise<T>, question: string): Prom
   try {
     return await writing;
   } catch (error) {
-    const isUnknown = (error as { readonly outcome?: unknown }).outcome === "unknown";
-    if (!isUnknown) throw error;
+    if (!hasUnknownOutcome(error)) throw error;
     throw new CommandError(`${messageOf(error)}; unknown ${question}`, ExitStatus.unknown, { cause: error });
   }
 }

@@ -1,5 +1,5 @@
 import { type Client, NodeExistsError } from "@quorate/core";
-import { joinPath, nodeName, parentPath } from "@quorate/core/internal";
+import { hasUnknownOutcome, joinPath, nodeName, parentPath } from "@quorate/core/internal";
 import { parseAclEntry } from "./acl-text.ts";
 import { defaultAuthor } from "./author.ts";
 import { CommandError, codeOf, statusOfError } from "./exit-status.ts";
@@ -49,7 +49,7 @@ export async function importNodes(
       written.push(step);
     } catch (error) {
       failures.push(error);
-      if ((error as { readonly outcome?: unknown }).outcome === "unknown") unknown.push(step);
+      if (hasUnknownOutcome(error)) unknown.push(step);
     }
   };
   try {

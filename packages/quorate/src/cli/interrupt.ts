@@ -70,14 +70,6 @@ export class Interrupt {
   }
 }
 
-/** Resolves when the signal aborts. Does not keep the process alive; the caller's connection does. */
-export function untilAborted(signal: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    if (signal.aborted) resolve();
-    else signal.addEventListener("abort", () => resolve(), { once: true });
-  });
-}
-
 const stdoutController = new AbortController();
 
 /**

@@ -1,11 +1,10 @@
 import type { CreateModeName, CreateOptions, Session } from "@quorate/core";
-import { hex } from "@quorate/core/internal";
+import { hex, untilAborted } from "@quorate/core/internal";
 import { type Command, Option } from "commander";
 import { serverCommand, setConnectedAction } from "../cli/command.ts";
 import { enclosingShell } from "../cli/enclosing-shell.ts";
 import { CommandError, codeOf, ExitStatus } from "../cli/exit-status.ts";
 import { type DataOptions, inputData } from "../cli/input.ts";
-import { untilAborted } from "../cli/interrupt.ts";
 import { parseDuration } from "../cli/option-values.ts";
 import type { Run } from "../cli/run.ts";
 import { safeLine } from "../cli/safe-text.ts";
@@ -102,7 +101,7 @@ function withoutParent(path: string, cause: unknown): CommandError {
 /** @throws CommandError if the session ends first, which deletes the znode */
 async function keepUntilInterrupted({ out, signal }: Run, session: Session): Promise<void> {
   out.note("kept until Ctrl-C");
-  await untilAborted(AbortSignal.any([signal, session.signal]));
+  await untilAborted(signal, session.signal);
   if (signal.aborted) return;
   const cause: unknown = session.signal.reason;
   throw new CommandError("the session was lost, so the znode has been deleted", ExitStatus.unreachable, { cause });

@@ -1,3 +1,4 @@
+import { untilAborted } from "@quorate/core/internal";
 import { reportOf } from "@quorate/inspector/parts";
 import type { EmbeddedServer } from "@quorate/testing";
 import type { Command } from "commander";
@@ -7,7 +8,6 @@ import { codeOf, UsageError } from "../cli/exit-status.ts";
 import { type ExportedTree, exportLimit, parseExportedTree } from "../cli/export-format.ts";
 import { importNodes } from "../cli/import-tree.ts";
 import { readNamedText } from "../cli/input-text.ts";
-import { untilAborted } from "../cli/interrupt.ts";
 import { loadTesting } from "../cli/load-testing.ts";
 import { parsePort } from "../cli/option-values.ts";
 import type { Run } from "../cli/run.ts";

@@ -1,10 +1,10 @@
 import type { Client } from "@quorate/core";
+import { untilAborted } from "@quorate/core/internal";
 import type { Command } from "commander";
 import { asNotRun, runChild } from "../cli/child.ts";
 import { serverCommand, setAction } from "../cli/command.ts";
 import { type ConnectionOptions, withClient } from "../cli/connection.ts";
 import { UsageError } from "../cli/exit-status.ts";
-import { untilAborted } from "../cli/interrupt.ts";
 import { parseDuration, parsePort } from "../cli/option-values.ts";
 import { safeLine } from "../cli/safe-text.ts";
 

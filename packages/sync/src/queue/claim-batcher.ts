@@ -1,5 +1,12 @@
 import { ServerError, type Session, SessionExpiredError, TooLargeError } from "@quorate/core";
-import { errorFromServer, isTransientError, onBehalfOf, recordCaller, timers } from "@quorate/core/internal";
+import {
+  errorFromServer,
+  hasUnknownOutcome,
+  isTransientError,
+  onBehalfOf,
+  recordCaller,
+  timers,
+} from "@quorate/core/internal";
 import { retryInSession } from "@quorate/core/recipe";
 import { BatchLimit, type Committed, type Marker, type MarkerPool } from "./marker.ts";
 import type { RecordedWrites } from "./recorded-writes.ts";
@@ -134,7 +141,7 @@ export class ClaimBatcher {
     const { path, session } = this.marker;
     if (error instanceof SessionExpiredError || session.signal.aborted) return true;
     if (error instanceof ServerError && error.path === path) return true;
-    return (error as { readonly outcome?: unknown }).outcome === "unknown";
+    return hasUnknownOutcome(error);
   }
 
   /** @returns false if the error names no step's operation */

@@ -1,5 +1,5 @@
 import { type Client, type Session } from "@quorate/core";
-import { type OneShot, pause, timers, watchOnce } from "@quorate/core/internal";
+import { type OneShot, pause, timers, untilAborted, watchOnce } from "@quorate/core/internal";
 import { ignoreNoNode, retryAcrossSessions, retryInSession } from "@quorate/core/recipe";
 
 export interface DirectoryListingOptions {
@@ -62,7 +62,7 @@ export class DirectoryListing {
       }
       const intervalMs = this.#options.intervalMs(count ?? 0);
       if (intervalMs > 0) await pause(intervalMs, signal, session.signal);
-      await pause(Infinity, changed.signal, signal, session.signal);
+      await untilAborted(changed.signal, signal, session.signal);
     } finally {
       children.cancel();
       creation?.cancel();

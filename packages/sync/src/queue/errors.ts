@@ -1,6 +1,7 @@
 /** Interprets the errors of the queue's transactions. */
 
 import { ClosedError, type ConnectionLossError, ServerError, type Session, SessionExpiredError } from "@quorate/core";
+import { withOutcome } from "@quorate/core/internal";
 import { retryInSession } from "@quorate/core/recipe";
 
 export function isQuotaExceeded(error: unknown): boolean {
@@ -20,14 +21,6 @@ export async function determineOutcome<T>(
   try {
     return await retryInSession(session, read);
   } catch (cause) {
-    const details = { outcome: "unknown", cause } as const;
-    if (cause instanceof SessionExpiredError) {
-      const { message, op, path, endedBy } = cause;
-      throw new SessionExpiredError(message, { ...details, op, path, endedBy });
-    }
-    if (cause instanceof ClosedError) {
-      throw new ClosedError(cause.message, { ...details, op: cause.op, path: cause.path });
-    }
-    throw lost;
+    throw cause instanceof SessionExpiredError || cause instanceof ClosedError ? withOutcome(cause, "unknown") : lost;
   }
 }

@@ -15,7 +15,7 @@ export interface Fence {
   /** @throws LeaseLostError */
   assertHeld(): void;
   /** Keeps the znode until the commit has settled. */
-  keepUntil?(commit: Promise<unknown>): void;
+  readonly keepUntil?: ((commit: Promise<unknown>) => void) | undefined;
   /** Called when the server reports that the znode is missing or has another version. Returns the error to throw. */
   gone(cause?: ServerError): Error;
 }

@@ -175,8 +175,8 @@ export class NodeLease implements Lease {
 
   transaction(): LeaseTransaction {
     const { fence } = this;
-    const fences = [fence, ...this.#checks.map(({ path, version }) => ({ ...fence, path, version }))];
-    return new FencedTransaction(this.#session.transaction(), fences);
+    const checks = this.#checks.map(({ path, version }) => ({ ...fence, path, version, keepUntil: undefined }));
+    return new FencedTransaction(this.#session.transaction(), [fence, ...checks]);
   }
 
   /** For transactions that several leases guard together. */

@@ -1,4 +1,5 @@
-import { type QuorateError, TimeoutError } from "@quorate/core";
+import { TimeoutError } from "@quorate/core";
+import { hasUnknownOutcome } from "@quorate/core/internal";
 import type { QueueItem } from "@quorate/sync";
 import { type Command, Option } from "commander";
 import { addLeaseOptions, type LeaseOptions, runUnderLease } from "../../cli/child.ts";
@@ -128,8 +129,7 @@ async function processItem(
   } catch (error) {
     const isLost =
       (error instanceof CommandError && error.status === ExitStatus.leaseLost) || codeOf(error) === "LEASE_LOST";
-    const isUnknown = (error as QuorateError & { readonly outcome?: unknown }).outcome === "unknown";
-    if (!isLost && !isUnknown) throw error;
+    if (!isLost && !hasUnknownOutcome(error)) throw error;
     const outcome = isLost
       ? "claim lost before completion; the item will be delivered again"
       : "unknown whether the item was acknowledged; it may be delivered again";

@@ -1,8 +1,8 @@
 import { spawn } from "node:child_process";
+import { untilAborted } from "@quorate/core/internal";
 import type { Command } from "commander";
 import { serverCommand, setConnectedAction } from "../../cli/command.ts";
 import { CommandError, codeOf, ExitStatus } from "../../cli/exit-status.ts";
-import { untilAborted } from "../../cli/interrupt.ts";
 import { parsePort } from "../../cli/option-values.ts";
 import { tlsOptionsOf } from "../../cli/tls-files.ts";
 import { addThresholdOptions, type ThresholdFlags, thresholdsIn } from "../check/threshold-options.ts";
