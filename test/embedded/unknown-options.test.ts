@@ -94,6 +94,10 @@ test.each(calls)("the error suggests %s for the unknown option %s", async (meant
   expect(await client.exists(path)).toBeUndefined();
 });
 
+test("acquire() rejects null as its options, and does not throw synchronously", async () => {
+  await expect(new Mutex(client, path).acquire(null as never)).rejects.toMatchObject({ code: "INVALID_ARGUMENT" });
+});
+
 test("one options object can be passed to a lock and to the client's calls inside it", async () => {
   const { signal } = new AbortController();
   const options = { signal, timeoutMs: 30_000, owner: "me", onRevoke: () => {} };

@@ -76,9 +76,15 @@ export abstract class Lock<Options extends CallOptions = CallOptions, Held exten
    *   InvalidArgumentError; ServerError such as NoAuthError; ClosedError
    */
   acquire(options: Options = {} as Options): Promise<Held> {
-    if (!waitChannel.hasSubscribers) return this.#acquire(options);
-    const message: WaitTrace = { ...this.resource, client: this.client };
-    return traced(waitChannel, message, () => this.#acquire(options));
+    const context = { op: "acquire", path: this.path, options: this.#optionNames };
+    const cleanupMs = cleanupTimeoutMs(this.client);
+    const wait = (): Promise<Held> =>
+      this.#nameHolderOnTimeout(
+        withDeadline(options, context, ({ signal }) => this.take(options, signal), discard, cleanupMs),
+        options?.timeoutMs,
+      );
+    if (!waitChannel.hasSubscribers) return wait();
+    return traced(waitChannel, { ...this.resource, client: this.client } satisfies WaitTrace, wait);
   }
 
   /**
@@ -122,16 +128,13 @@ export abstract class Lock<Options extends CallOptions = CallOptions, Held exten
   /** Implements `tryAcquire()`. `signal` combines the caller's signal and timeout. */
   protected abstract tryTake(options: Options, signal: AbortSignal | undefined): Promise<Held | undefined>;
 
-  #acquire(options: Options): Promise<Held> {
-    const context = { op: "acquire", path: this.path, options: this.#optionNames };
-    const cleanupMs = cleanupTimeoutMs(this.client);
-    const acquiring = withDeadline(options, context, ({ signal }) => this.take(options, signal), discard, cleanupMs);
-    if (options.timeoutMs === undefined) return acquiring;
-    const deadline = timers.performance.now() + options.timeoutMs;
-    // After a timeout, use the rest of the cleanup time to add the holder to the message.
+  /** After a timeout, uses the rest of the cleanup time to add the holder to the message. */
+  #nameHolderOnTimeout(acquiring: Promise<Held>, timeoutMs: number | undefined): Promise<Held> {
+    if (timeoutMs === undefined) return acquiring;
+    const deadline = timers.performance.now() + timeoutMs;
     return acquiring.catch(async (error: Error) => {
       if (!(error instanceof TimeoutError)) throw error;
-      const remainingMs = deadline + cleanupMs() - timers.performance.now();
+      const remainingMs = deadline + cleanupTimeoutMs(this.client)() - timers.performance.now();
       const holder = remainingMs > 0 ? await describeHolder(this.client, this.lines, remainingMs) : undefined;
       if (holder === undefined) throw error;
       const { op, path, outcome } = error;

@@ -22,7 +22,7 @@ import {
   mutexQueue,
 } from "./mutex/options.ts";
 import { withReentrancy } from "./mutex/reentrancy.ts";
-import { revokeHolder, withRevocation } from "./mutex/revocation.ts";
+import { attemptRevocably, revokeHolder } from "./mutex/revocation.ts";
 import { OwnerScope, withOwner } from "./owner.ts";
 
 /**
@@ -137,19 +137,12 @@ export function mutexAttempt(
   const data = Buffer.from(contenderData(id));
   const subject = `lock ${path}`;
   const resource = { kind: "lock", path };
-  const attempt: Attempt = (session, { signal, waits, onListing, release = deleteOwnNode }) =>
-    acquireLease(session, queue, {
-      data,
-      subject,
-      resource,
-      onSuspended,
-      logger: client.logger,
-      signal,
-      waits,
-      onListing,
-      release,
-    });
-
-  const revocable = withRevocation(attempt, client);
-  return lockDelayMs === undefined ? revocable : withLockDelay(revocable, client, path, lockDelayMs);
+  const { logger } = client;
+  const attempt: Attempt = (session, options) => {
+    if (options.onRevoke !== undefined) return attemptRevocably(attempt, client, session, options);
+    const { signal, waits, onListing, release = deleteOwnNode } = options;
+    const leaseOptions = { data, subject, resource, onSuspended, logger, signal, waits, onListing, release };
+    return acquireLease(session, queue, leaseOptions);
+  };
+  return lockDelayMs === undefined ? attempt : withLockDelay(attempt, client, path, lockDelayMs);
 }

@@ -21,19 +21,13 @@ import { isRevokeMessage, type LockContender, readFirstContender, revokeMessage 
 import { encodeRevokedHolder } from "../revoked-holder.ts";
 import type { Attempt, AttemptOptions } from "./layers.ts";
 
-/** Adds the `onRevoke` option to an attempt. Calls without that option go straight through. */
-export function withRevocation(attempt: Attempt, client: Client): Attempt {
-  return (session, options) =>
-    options.onRevoke === undefined ? attempt(session, options) : revocableAttempt(attempt, client, session, options);
-}
-
-async function revocableAttempt(
+/** Makes the attempt without `onRevoke`, and then watches for a revocation request until the lease ends. */
+export async function attemptRevocably(
   attempt: Attempt,
   client: Client,
   session: Session,
-  options: AttemptOptions,
+  { onRevoke, release = deleteOwnNode, ...options }: AttemptOptions,
 ): Promise<NodeLease | undefined> {
-  const { onRevoke, release = deleteOwnNode } = options;
   let stopWatching: (() => void) | undefined;
   const lease = await attempt(session, {
     ...options,

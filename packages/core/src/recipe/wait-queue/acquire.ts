@@ -112,7 +112,7 @@ export async function acquireLease(
     return undefined;
   }
   const slot = admission instanceof Promise ? await admission : admission;
-  const node = await createContender(session, queue, options, options.onFirst !== undefined, slot);
+  const node = await enqueue(session, queue, options, options.onFirst !== undefined, slot);
 
   if (isFirst(node)) {
     options.onFirst?.(node.names);
@@ -140,22 +140,15 @@ export async function acquireLease(
  * Creates a contender's znode and finds its position. It retries transient errors, and deletes the znode if the
  * listing fails.
  *
+ * @param needsNames if false, the listing may be skipped, and `names` is then empty
+ * @param slot the contender's admission, which ends when its znode is deleted
  * @throws SequenceExhaustedError, EphemeralLimitError, ServerError; the error that ended the session
  */
-export function enqueue(
+export async function enqueue(
   session: Session,
   queue: WaitQueue,
   options: EnqueueOptions = {},
-): Promise<ListedContenderNode> {
-  return createContender(session, queue, options, true);
-}
-
-/** @param needsNames if false, the listing may be skipped, and `names` is then empty */
-async function createContender(
-  session: Session,
-  queue: WaitQueue,
-  options: EnqueueOptions,
-  needsNames: boolean,
+  needsNames = true,
   slot?: Slot,
 ): Promise<ListedContenderNode> {
   const create = (): Promise<Created> =>
