@@ -13,7 +13,7 @@ import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { nextRelease } from "./checks/next-release.mjs";
-import { exitOnProblems, isPublished, npm } from "./release/commands.mjs";
+import { exitOnProblems, npm, publishedPackages } from "./release/commands.mjs";
 import { currentVersion, internalRanges, readPackages, releaseProblems } from "./release/packages.mjs";
 
 process.chdir(fileURLToPath(new URL("..", import.meta.url)));
@@ -35,17 +35,17 @@ if ((await nextRelease()) !== undefined) {
   exitOnProblems([`${version} does not include the pending changesets: run \`node scripts/set-version.mjs\` first`]);
 }
 
-const pending = dependenciesFirst(readPackages()).filter(
-  ({ manifest }) => !isPublished(`${manifest.name}@${version}`, registryFlags),
-);
+const published = publishedPackages(version, registryFlags);
+const pending = dependenciesFirst(readPackages()).filter(({ manifest }) => !published.has(manifest.name));
 if (pending.length === 0) {
   console.log(`All packages are already published at ${version}.`);
   process.exit(0);
 }
 if (options.trusted) {
+  const existing = publishedPackages("latest", registryFlags);
   exitOnProblems(
     pending
-      .filter(({ manifest }) => !isPublished(manifest.name, registryFlags))
+      .filter(({ manifest }) => !existing.has(manifest.name))
       .map(
         ({ manifest }) =>
           `trusted publishing cannot create ${manifest.name}: see "The first publish" in CONTRIBUTING.md`,
@@ -64,7 +64,8 @@ const publishFlags = [
   ...(options.trusted ? ["--provenance"] : []),
   ...(options["dry-run"] ? ["--dry-run"] : []),
 ];
-for (const { file } of pending) npm("publish", `--workspace=${dirname(file)}`, ...publishFlags);
+// npm publishes the workspaces in the order of the flags, and stops at the first failure.
+npm("publish", ...pending.map(({ file }) => `--workspace=${dirname(file)}`), ...publishFlags);
 
 /**
  * Orders the packages so that each can be installed as soon as it is published.

@@ -19,17 +19,19 @@ export function npm(...args) {
 }
 
 /**
- * Returns whether the registry has the package or version. Exits on any error other than "not found".
+ * Returns the names of this repository's packages that the registry has. Exits on any error other than "not found".
  *
- * @param {string} spec `name` or `name@version`
+ * @param {string} version a version or a dist-tag
  * @param {readonly string[]} registryFlags
  */
-export function isPublished(spec, registryFlags) {
-  const args = ["view", spec, "version", "--prefer-online", "--no-prefer-offline", ...registryFlags];
-  const { status, stdout, stderr, error } = spawnSync("npm", args, { encoding: "utf8", shell });
-  if (status === 0) return stdout.trim() !== "";
-  if (error !== undefined || !/\bE404\b/.test(stderr)) {
-    exitOnProblems([`npm view ${spec} failed: ${error?.message ?? stderr}`]);
-  }
-  return false;
+export function publishedPackages(version, registryFlags) {
+  const flags = ["--workspace=packages", "--json", "--prefer-online", "--no-prefer-offline", ...registryFlags];
+  const result = spawnSync("npm", ["view", `.@${version}`, "name", ...flags], { encoding: "utf8", shell });
+  /** @type {{ error?: Record<string, { code?: string } | null> }} */
+  const { error, ...names } = JSON.parse(result.stdout || "{}");
+  // npm fails if any package is missing, and then reports an error for each of them.
+  const areMissing = error !== undefined && Object.values(error).every((each) => each?.code === "E404");
+  if (result.status !== 0 && !areMissing)
+    exitOnProblems([`npm view failed: ${result.error?.message ?? result.stderr}`]);
+  return new Set(Object.values(names));
 }

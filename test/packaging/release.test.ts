@@ -1,10 +1,12 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { EmbeddedServer } from "@quorate/testing";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { Consumer } from "./consumer.ts";
+import { afterAll, beforeAll, describe, expect, inject, test } from "vitest";
+import { refusingPort } from "../support/refusing-port.ts";
+import { Consumer, runIn } from "./consumer.ts";
 import { Checkout, currentVersion, type Manifest } from "./release/checkout.ts";
 import { type Packument, Registry } from "./release/registry.ts";
+import type { Tarball } from "./tarballs.ts";
 
 let registry: Registry;
 let checkout: Checkout;
@@ -67,6 +69,15 @@ describe("before the first publish", () => {
     expect((await packuments()).filter(Boolean)).toEqual([]);
   });
 
+  test("publish fails before it builds if the registry is unreachable", async () => {
+    await using port = await refusingPort();
+    const args = ["scripts/publish.mjs", `--registry=http://${port.connectString}`];
+    const environment = { ...registry.environment, npm_config_fetch_retries: "0" };
+    await expect(runIn(checkout.directory, environment, "node", ...args)).rejects.toThrow(
+      /npm view failed.*ECONNREFUSED/,
+    );
+  });
+
   test("publish rejects an empty --registry", async () => {
     await expect(checkout.run("node", "scripts/publish.mjs", "--registry=")).rejects.toThrow(
       '--registry must be an http or https URL, got ""',
@@ -78,8 +89,8 @@ describe("after the first publish", () => {
   beforeAll(async () => {
     expect(await checkout.read("CONTRIBUTING.md")).toContain("node scripts/publish.mjs\n");
     // As after an interrupted run, the registry has one of the packages.
-    await checkout.run("npm", "run", "build");
-    await checkout.run("npm", "publish", "--workspace=packages/protocol", "--tag=latest", "--registry", registry.url);
+    const protocol = inject("tarballs").find(({ name }) => name === "@quorate/protocol") as Tarball;
+    await checkout.run("npm", "publish", protocol.file, "--tag=latest", "--registry", registry.url);
     await publish();
   });
 

@@ -11,7 +11,10 @@ export interface Manifest {
   readonly peerDependencies?: Readonly<Record<string, string>>;
 }
 
-/** An unbuilt copy of this repository that the release scripts may change. It uses the repository's installed packages. */
+/**
+ * An unbuilt copy of this repository that the release scripts may change. It uses the repository's installed packages,
+ * and its `npm run build` copies the build of the global setup.
+ */
 export class Checkout implements AsyncDisposable {
   readonly directory: string;
   readonly #environment: NodeJS.ProcessEnv;
@@ -36,7 +39,10 @@ export class Checkout implements AsyncDisposable {
       }
     }
     await runIn(directory, {}, "git", "init", "--quiet");
-    return new Checkout(directory, environment);
+    const build = `(cd '${process.cwd()}' && tar -cf - packages/*/dist) | tar -xf -`;
+    const checkout = new Checkout(directory, environment);
+    await checkout.edit("package.json", (text) => text.replace(/(?<="build": )".*"/, () => JSON.stringify(build)));
+    return checkout;
   }
 
   run(command: string, ...args: readonly string[]): Promise<string> {
