@@ -31,7 +31,7 @@ export type KeepMode = "ephemeral" | "ephemeral-sequential" | "ttl" | "container
 export interface KeepOptions extends CallOptions {
   /** Default `ephemeral`. */
   readonly mode?: KeepMode | undefined;
-  /** For mode `ttl`: milliseconds for which the node outlives its process. */
+  /** Required for mode `ttl`: milliseconds for which the node outlives its process. */
   readonly ttlMs?: number | undefined;
   /** Default: the client's `acl` option. */
   readonly acl?: readonly Acl[] | undefined;
