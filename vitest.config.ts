@@ -28,11 +28,14 @@ const shared = {
 };
 /** Test files share processes and loaded modules, because loading them for each file takes longer than most tests. */
 const together = { isolate: false };
-/**
- * For projects whose files start their own ensembles. They run after all others, because a server without CPU time misses
- * its heartbeats. They wait most of the time, so more workers than cores are needed to use the cores.
- */
-const ownEnsembles = { sequence: { groupOrder: 1 }, maxWorkers: availableParallelism() + 3 };
+
+// The projects run in three groups, one after another. Each worker loads and compiles the sources again, so a group has
+// only as many workers as keep the cores busy. The first group has the projects that compute most of the time.
+
+/** For projects that wait for a shared server or for child processes. */
+const waiting = { sequence: { groupOrder: 1 }, maxWorkers: availableParallelism() + 3 };
+/** For projects whose files start their own ensembles. A server without CPU time misses its heartbeats. */
+const ownEnsembles = { ...waiting, sequence: { groupOrder: 2 } };
 
 /** The default poll timeout of one second is too short on a busy machine. This one only catches hangs. */
 function withPatientPolling(project: TestProjectInlineConfiguration): TestProjectInlineConfiguration {
@@ -89,6 +92,7 @@ function onRelease(release: Release, include: readonly string[]): readonly TestP
       ...shared,
       test: {
         ...together,
+        ...waiting,
         name: `zookeeper-${release}`,
         include: [...include],
         env: { QUORATE_ENSEMBLE: "process", ZOOKEEPER_HOME: home },
@@ -108,9 +112,6 @@ const inVirtualTime = [
   "test/faults/{failover,session-deadline,sync-cut-off}.test.ts",
   "test/integration/{lock-held-by,lock-reaping}.test.ts",
 ];
-
-/** These need NestJS and Jest, and so the full install. */
-const nestjs = "{packages/nestjs/test,test/nestjs}/**/*.test.ts";
 
 const sharedMembers = ["zk1:2181", "zk2:2181", "zk3:2181"];
 
@@ -154,7 +155,6 @@ const projects: readonly TestProjectInlineConfiguration[] = [
         "test/chaos/*/**/*.test.ts",
         "examples/*/test/**/*.embedded.test.ts",
       ],
-      exclude: [nestjs],
       // Generous enough for a busy machine; it only catches hangs.
       testTimeout: 180_000,
       hookTimeout: 60_000,
@@ -180,6 +180,7 @@ const projects: readonly TestProjectInlineConfiguration[] = [
     ...shared,
     test: {
       ...together,
+      ...waiting,
       name: "integration",
       include: ["test/{integration,examples,permissions}/**/*.test.ts"],
       exclude: inVirtualTime,
@@ -230,6 +231,7 @@ const projects: readonly TestProjectInlineConfiguration[] = [
     test: {
       ...together,
       // The recipes on the embedded server's model of ClickHouse Keeper.
+      ...waiting,
       name: "embedded-keeper",
       include: [
         "test/integration/{config,leader,liveness,lock,registry-discover,registry-register,schedule,shards,sync-queue}.test.ts",
@@ -246,6 +248,7 @@ const projects: readonly TestProjectInlineConfiguration[] = [
     ...shared,
     test: {
       ...together,
+      ...waiting,
       name: "command",
       include: ["test/command/**/*.test.ts"],
       globalSetup: ["test/command/support/build.ts", "test/support/shared-ensemble.ts"],
@@ -257,6 +260,7 @@ const projects: readonly TestProjectInlineConfiguration[] = [
   {
     ...shared,
     test: {
+      ...waiting,
       name: "docs",
       include: ["test/docs/running/*.test.ts"],
       globalSetup: ["test/command/support/build.ts"],
@@ -268,6 +272,7 @@ const projects: readonly TestProjectInlineConfiguration[] = [
     ...shared,
     test: {
       ...together,
+      ...waiting,
       name: "conformance",
       include: ["test/conformance/**/*.test.ts"],
       runner: "./test/support/by-driver/capability-runner.ts",
@@ -280,6 +285,7 @@ const projects: readonly TestProjectInlineConfiguration[] = [
     ...shared,
     test: {
       ...together,
+      ...waiting,
       name: "interop",
       include: ["test/interop/**/*.test.ts"],
       globalSetup: ["test/support/shared-ensemble.ts", "test/interop/support/missing-peers.ts"],
@@ -325,7 +331,7 @@ const projects: readonly TestProjectInlineConfiguration[] = [
     ...shared,
     test: {
       name: "nestjs",
-      include: [nestjs],
+      include: ["test/nestjs/*.test.ts"],
       globalSetup: ["test/command/support/build.ts"],
       testTimeout: 300_000,
       hookTimeout: 300_000,
@@ -355,8 +361,7 @@ const projects: readonly TestProjectInlineConfiguration[] = [
 
 export default defineConfig(({ mode }) => ({
   test: {
-    // Many tests wait for servers, and every file has its own servers or paths.
-    maxWorkers: availableParallelism() + 4,
+    maxWorkers: availableParallelism() + 1,
     sequence: { sequencer: SlowFirstSequencer },
     // The projects share most of the sources: each is compiled once, and again when it has changed.
     experimental: { fsModuleCache: true },

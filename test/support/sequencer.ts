@@ -1,7 +1,18 @@
 import { BaseSequencer, type TestSpecification } from "vitest/node";
 
 /** The projects with the slowest files. */
-const slowProjects = ["sweep", "unit", "packaging", "simulation"];
+const slowProjects = [
+  "sweep",
+  "packaging",
+  "nestjs",
+  "runtimes",
+  "embedded",
+  "simulation",
+  "command",
+  "docs",
+  "chaos",
+  "faults",
+];
 
 function rankOf({ project }: TestSpecification): number {
   const index = slowProjects.indexOf(project.name);
