@@ -93,6 +93,8 @@ async function compile(directory, entries, format) {
       sourcemap: true,
       // Both formats would embed the same sources, and the package has them in `src`.
       sourcemapExcludeSources: true,
+      // Editors read the docstrings from the declarations.
+      comments: { jsdoc: false },
       // Jest rejects import() unless Node.js runs with --experimental-vm-modules.
       dynamicImportInCjs: false,
       strict: isCommonJs,
