@@ -11,7 +11,8 @@ test.for([
 ])("withOutcome() copies a $name with the other outcome, and chains the original", (unknown) => {
   const notApplied = withOutcome(unknown, "not-applied");
   expect(notApplied).toBeInstanceOf(unknown.constructor);
-  expect(notApplied).toMatchObject({ ...unknown, message: unknown.message, cause: unknown, outcome: "not-applied" });
+  expect(notApplied).toMatchObject({ ...target, message: unknown.message, cause: unknown, outcome: "not-applied" });
+  if (unknown instanceof SessionExpiredError) expect(notApplied).toHaveProperty("endedBy", "deadline");
   expect(hasUnknownOutcome(notApplied)).toBe(false);
   expect(hasUnknownOutcome(withOutcome(notApplied, "unknown"))).toBe(true);
   expect(withOutcome(unknown, "unknown")).toBe(unknown);
