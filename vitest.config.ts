@@ -301,6 +301,7 @@ const projects: readonly TestProjectInlineConfiguration[] = [
       name: "faults",
       include: ["test/faults/**/*.test.ts", "examples/*/test/**/*.ensemble.test.ts"],
       exclude: inVirtualTime,
+      globalSetup: ["test/support/class-sharing.ts"],
       testTimeout: 300_000,
       hookTimeout: 120_000,
     },

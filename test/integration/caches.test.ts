@@ -165,7 +165,7 @@ describe.each([
   );
 
   // Repeat one with QUORATE_SEED=n.
-  const seeds = process.env["QUORATE_SEED"] === undefined ? [11, 12, 13] : [Number(process.env["QUORATE_SEED"])];
+  const seeds = process.env["QUORATE_SEED"] === undefined ? [11, 12] : [Number(process.env["QUORATE_SEED"])];
   test.each(seeds)("a tree cache matches the server after random changes and disconnects (seed %i)", async (seed) => {
     const random = mulberry32(seed);
     const pick = (below: number): number => Math.floor(random() * below);

@@ -1,13 +1,16 @@
 import { BaseSequencer, type TestSpecification } from "vitest/node";
 
-/** The projects with the slowest files. */
+/**
+ * The projects with the slowest files. The sweep keeps one core busy while the next three wait for processes and timers.
+ * The projects that are not listed follow, and end each group with short files.
+ */
 const slowProjects = [
   "sweep",
+  "runtimes",
+  "unit",
+  "embedded",
   "packaging",
   "nestjs",
-  "runtimes",
-  "embedded",
-  "simulation",
   "command",
   "docs",
   "chaos",
