@@ -30,7 +30,7 @@ export async function measureExpiry(sessions: number): Promise<ExpiryResult> {
   const clients = await Promise.all(
     Array.from({ length: sessions }, async (_, index) => {
       const driver = wireDriver({ transport });
-      const client = await connect("embedded:1", { driver, sessionTimeoutMs });
+      const client = await connect("embedded:1", { driver, sessionTimeoutMs, logger: false });
       await client.create(`/alive/${index}`, null, { mode: "ephemeral" });
       return client;
     }),
