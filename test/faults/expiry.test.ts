@@ -21,7 +21,7 @@ beforeAll(async () => {
 
 beforeEach(async () => {
   routes = await Routes.open(ensemble);
-  killer = new SessionKiller();
+  killer = new SessionKiller(ensemble);
   observer = await connect(ensemble.connectString);
   client = await connect(routes.connectString, { driver: killer.driver });
 });
@@ -38,8 +38,7 @@ afterAll(async () => {
 
 /** Ends the client's session on the servers. */
 async function expire(): Promise<void> {
-  const [member] = ensemble.members;
-  await killer.endSession(client.session.id, member?.proxy ?? expect.fail("no member"));
+  await killer.endSession(client.session.id);
 }
 
 test("after a session expires, the client reports lost and opens a new one, and the old leases and znodes end", async () => {

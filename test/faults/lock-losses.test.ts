@@ -24,7 +24,7 @@ beforeAll(async () => {
 
 beforeEach(async () => {
   routes = await Routes.open(ensemble);
-  killer = new SessionKiller();
+  killer = new SessionKiller(ensemble);
   observer = await connect(ensemble.connectString);
   client = await connect(routes.connectString, { driver: killer.driver });
   path = `/losses-${++tests}`;
@@ -50,8 +50,7 @@ async function left(): Promise<number> {
 
 /** Ends the client's session on the servers without the client's knowledge. */
 async function expire(): Promise<void> {
-  const [member] = ensemble.members;
-  await killer.endSession(client.session.id, member?.proxy ?? expect.fail("no member"));
+  await killer.endSession(client.session.id);
 }
 
 /** The znode is deleted with the session, and a client that is still connected may see that event first. */

@@ -80,7 +80,7 @@ test.skipIf(zookeeperHome === undefined)(
     const holder = await open({ retry });
     const sessionId = holder.session.id;
     const leases = await Promise.all(lockPaths.map((path) => new Mutex(holder, path).acquire()));
-    const killer = new SessionKiller();
+    const killer = new SessionKiller(ensemble);
     const watchers = await Promise.all(Array.from({ length: 4 }, () => open({ retry, driver: killer.driver })));
     const views = await Promise.all(watchers.map(openViews));
     const seen = () => views.map((current) => current());
@@ -101,7 +101,7 @@ test.skipIf(zookeeperHome === undefined)(
     };
     // In its next session, each client has to arm its watches on the overloaded server.
     const expire = async (): Promise<void> => {
-      for (const { session } of watchers) await killer.endSession(session.id, ensemble.member(1).proxy);
+      for (const { session } of watchers) await killer.endSession(session.id);
     };
     await Promise.all([...writing, release(), expire()]);
     expect([...errorCodes]).toEqual(["THROTTLED_OP"]);

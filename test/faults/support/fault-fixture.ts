@@ -1,5 +1,5 @@
 import { type Client, connect } from "@quorate/core";
-import { afterAll, afterEach, beforeAll, beforeEach, expect } from "vitest";
+import { afterAll, afterEach, beforeAll, beforeEach } from "vitest";
 import { eventually } from "../../support/eventually.ts";
 import { type Servers, startServers } from "../../support/servers.ts";
 import { Routes } from "./routes.ts";
@@ -34,11 +34,10 @@ export function useFaultFixture(name: string, arrange: (fixture: FaultFixture) =
 
   beforeEach(async () => {
     const routes = await Routes.open(ensemble);
-    const killer = new SessionKiller();
+    const killer = new SessionKiller(ensemble);
     const observer = await connect(ensemble.connectString, { sessionTimeoutMs: 20_000 });
     const client = await connect(routes.connectString, { driver: killer.driver, sessionTimeoutMs: 6_000 });
-    const expire = (session = client.session.id): Promise<void> =>
-      killer.endSession(session, ensemble.members[0]?.proxy ?? expect.fail("no member"));
+    const expire = (session = client.session.id): Promise<void> => killer.endSession(session);
     const cut = async (until: "suspended" | "lost" = "suspended"): Promise<void> => {
       routes.mode = "refuse";
       routes.cut();

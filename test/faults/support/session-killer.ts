@@ -3,7 +3,9 @@ import { ConnectResponse, FrameDecoder, Reader } from "@quorate/protocol";
 import { defaultTransport } from "../../../packages/core/src/transport/default-transport.ts";
 import { RawConnection } from "../../conformance/support/raw-connection.ts";
 import { driverOver } from "../../support/by-driver/driver-over.ts";
+import { eventually } from "../../support/eventually.ts";
 import type { Proxy } from "../../support/proxies.ts";
+import type { Servers } from "../../support/servers.ts";
 
 /**
  * Simulates session expiry. Records a client's session passwords, and uses them to close its sessions from another
@@ -12,11 +14,13 @@ import type { Proxy } from "../../support/proxies.ts";
 export class SessionKiller {
   /** The driver to pass to `connect()`. */
   readonly driver: Driver;
+  readonly #servers: Servers;
   readonly #passwords = new Map<bigint, Uint8Array>();
   /** For each session, a function that closes the client's current connection. */
   readonly #hangUps = new Map<bigint, () => void>();
 
-  constructor() {
+  constructor(servers: Servers) {
+    this.#servers = servers;
     const usual = defaultTransport();
     const transport: Transport = {
       resolve: (host) => usual.resolve(host),
@@ -53,11 +57,14 @@ export class SessionKiller {
    * closed explicitly because, about once in a thousand times, a server keeps it open after the session is closed and
    * still responds to its pings.
    */
-  async endSession(sessionId: bigint, server: Proxy): Promise<void> {
+  async endSession(sessionId: bigint): Promise<void> {
     const passwd = this.#passwords.get(sessionId);
     if (passwd === undefined) throw new Error(`session ${sessionId} was not opened through this driver`);
+    // A follower keeps one pending revalidation for each session. If the client resumes there at the same time, one of
+    // the two connections never gets a response. The leader responds to both.
+    const leader = await eventually(() => this.#servers.leader());
     // Retry, because the client may resume its session before the server has processed the close.
-    while (await resumeAndClose(server, sessionId, passwd));
+    while (await resumeAndClose(leader.proxy, sessionId, passwd));
     this.#hangUps.get(sessionId)?.();
   }
 
