@@ -35,7 +35,14 @@ export { guarded, guardedRandom } from "./diagnostics/logger.ts";
 export { hex, type LeasedResource, traced, type WaitTrace, waitChannel } from "./diagnostics/tracing.ts";
 export { isTransientAcrossSessions, isTransientError } from "./errors/classify.ts";
 export { describeError } from "./errors/describe-error.ts";
-export { asNotApplied, hasUnknownOutcome, withOutcome } from "./errors/outcome.ts";
+export {
+  asNotApplied,
+  hasUnknownOutcome,
+  isConnectionOrSessionLoss,
+  isResponseLost,
+  isServerUnavailable,
+  withOutcome,
+} from "./errors/outcome.ts";
 export { catchNoAuth, errorFromServer } from "./errors/server-errors.ts";
 export { quorumRead } from "./operations/quorum-read.ts";
 export { statAt } from "./operations/transaction.ts";
@@ -44,8 +51,6 @@ export { checkClient, describeType, requireCapability } from "./recipe/check-cli
 export { cleanupTimeoutMs, deleteOwnNode, logFailedCleanup } from "./recipe/cleanup.ts";
 export {
   type CompareAndSetTransaction,
-  isConnectionOrSessionLoss,
-  isServerUnavailable,
   isStoredIn,
   type WriteOutcome,
 } from "./recipe/compare-and-set.ts";

@@ -1,5 +1,5 @@
 import { ServerError } from "@quorate/core";
-import { isConnectionOrSessionLoss, withOutcome } from "@quorate/core/internal";
+import { isResponseLost, withOutcome } from "@quorate/core/internal";
 
 /** Tracks the attempts of one write, so that the error of a later request does not claim that nothing was applied. */
 export class WriteAttempts {
@@ -17,7 +17,7 @@ export class WriteAttempts {
       await write();
       this.#isConfirmed = true;
     } catch (error) {
-      if (isConnectionOrSessionLoss(error) && error.outcome === "unknown") this.#lost ??= error;
+      if (isResponseLost(error)) this.#lost ??= error as Error;
       throw error;
     }
   }

@@ -6,13 +6,27 @@ export function hasUnknownOutcome(error: unknown): boolean {
   return QuorateError.isQuorateError(error) && "outcome" in error && error.outcome === "unknown";
 }
 
+/** Whether the connection or the session was lost. The call may succeed on the next one. */
+export function isConnectionOrSessionLoss(error: unknown): error is ConnectionLossError | SessionExpiredError {
+  return error instanceof ConnectionLossError || error instanceof SessionExpiredError;
+}
+
+/** Whether the connection or the session was lost after a write was sent. */
+export function isResponseLost(error: unknown): boolean {
+  return isConnectionOrSessionLoss(error) && error.outcome === "unknown";
+}
+
+/** Whether no server was available and nothing was applied. Safe to retry. */
+export function isServerUnavailable(error: unknown): boolean {
+  return isConnectionOrSessionLoss(error) && error.outcome === "not-applied";
+}
+
 /**
  * Corrects the outcome of a lost connection, an expired session or a closed client. An error describes only its own
  * request, while the caller must learn the outcome of the whole call. Other errors are returned unchanged.
  */
 export function withOutcome(error: unknown, outcome: Outcome): unknown {
-  const isLoss =
-    error instanceof ConnectionLossError || error instanceof SessionExpiredError || error instanceof ClosedError;
+  const isLoss = isConnectionOrSessionLoss(error) || error instanceof ClosedError;
   if (!isLoss || error.outcome === outcome) return error;
   const details = { op: error.op, path: error.path, cause: error, outcome };
   if (error instanceof SessionExpiredError) {

@@ -2,8 +2,7 @@ import { type Acl, ErrorCode, type Stat } from "@quorate/protocol";
 import type { CallOptions } from "../async/deadline.ts";
 import type { Client } from "../client/client.ts";
 import { isTransientAcrossSessions } from "../errors/classify.ts";
-import { ConnectionLossError, SessionExpiredError } from "../errors/client-errors.ts";
-import { asNotApplied } from "../errors/outcome.ts";
+import { asNotApplied, isResponseLost, isServerUnavailable } from "../errors/outcome.ts";
 import { BadVersionError, ignoreNoNode, NodeExistsError, NoNodeError } from "../errors/server-errors.ts";
 import { quorumRead } from "../operations/quorum-read.ts";
 import { beforeLateWrite, type InternalCallOptions, storedVersion } from "../operations/request-executor.ts";
@@ -123,7 +122,7 @@ export async function compareAndSet(
     try {
       return { kind: "written", stat: await write() };
     } catch (error) {
-      if (isUnknown(error)) lost ??= error;
+      if (isResponseLost(error)) lost ??= error;
       else if (lost === undefined && isConflict(error)) return { kind: "overtaken" };
       else if (lost === undefined) throw error;
       else if (!(isConflict(error) || isServerUnavailable(error))) await backOffOrThrowLost(error);
@@ -183,21 +182,6 @@ export function isStoredIn(node: Znode | undefined, data: Uint8Array): boolean {
 /** True if the server rejected a write because another client wrote first. */
 export function isConflict(error: unknown): boolean {
   return error instanceof BadVersionError || error instanceof NodeExistsError || error instanceof NoNodeError;
-}
-
-/** True if the response to a write was lost. */
-function isUnknown(error: unknown): boolean {
-  return isConnectionOrSessionLoss(error) && error.outcome === "unknown";
-}
-
-/** True if no server was available and nothing was applied. Safe to retry. */
-export function isServerUnavailable(error: unknown): boolean {
-  return isConnectionOrSessionLoss(error) && error.outcome === "not-applied";
-}
-
-/** True if the connection or the session was lost. The call may succeed on the next one. */
-export function isConnectionOrSessionLoss(error: unknown): error is ConnectionLossError | SessionExpiredError {
-  return error instanceof ConnectionLossError || error instanceof SessionExpiredError;
 }
 
 /**

@@ -85,6 +85,10 @@ export {
 export {
   /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
   asNotApplied,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  isConnectionOrSessionLoss as isLoss,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  isServerUnavailable as isUnserved,
 } from "../errors/outcome.ts";
 export {
   /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
@@ -199,10 +203,6 @@ export {
   conflictBackoffMs as backOffMs,
   /** @deprecated Use `isConflict`. */
   isConflict as isOvertaken,
-  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
-  isConnectionOrSessionLoss as isLoss,
-  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
-  isServerUnavailable as isUnserved,
   /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
   isStoredIn,
   /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */

@@ -6,7 +6,7 @@ import {
   checkInteger,
   checkOptions,
   defineOptions,
-  isConnectionOrSessionLoss,
+  isResponseLost,
   isServerUnavailable,
   LinkedQueue,
   type OptionNames,
@@ -172,7 +172,7 @@ export class IdGenerator {
 
   #fail(error: unknown): void {
     // The block may have been reserved. It is skipped, and the next attempt reserves another one.
-    if (error instanceof AbortedError || (isConnectionOrSessionLoss(error) && error.outcome === "unknown")) return;
+    if (error instanceof AbortedError || isResponseLost(error)) return;
     this.#hasFailed = true;
     if (error instanceof CounterResetError) {
       this.#reset = error;
