@@ -22,7 +22,7 @@ import {
   mutexQueue,
 } from "./mutex/options.ts";
 import { withReentrancy } from "./mutex/reentrancy.ts";
-import { attemptRevocably, revokeHolder } from "./mutex/revocation.ts";
+import { acquireRevocableLease, revokeHolder } from "./mutex/revocation.ts";
 import { OwnerScope, withOwner } from "./owner.ts";
 
 /**
@@ -138,11 +138,10 @@ export function mutexAttempt(
   const subject = `lock ${path}`;
   const resource = { kind: "lock", path };
   const { logger } = client;
-  const attempt: Attempt = (session, options) => {
-    if (options.onRevoke !== undefined) return attemptRevocably(attempt, client, session, options);
-    const { signal, waits, onListing, release = deleteOwnNode } = options;
-    const leaseOptions = { data, subject, resource, onSuspended, logger, signal, waits, onListing, release };
-    return acquireLease(session, queue, leaseOptions);
+  const attempt: Attempt = (session, { signal, waits, onListing, onRevoke, release = deleteOwnNode }) => {
+    const options = { data, subject, resource, onSuspended, logger, signal, waits, onListing, release };
+    if (onRevoke === undefined) return acquireLease(session, queue, options);
+    return acquireRevocableLease(client, session, queue, { ...options, onRevoke });
   };
   return lockDelayMs === undefined ? attempt : withLockDelay(attempt, client, path, lockDelayMs);
 }

@@ -9,6 +9,8 @@ import {
 } from "@quorate/core";
 import { callOptionNames, catchNoAuth, parentPath, validatePath } from "@quorate/core/internal";
 import {
+  type AcquireLeaseOptions,
+  acquireLease,
   type CallOptions,
   deleteOwnNode,
   ignoreNoNode,
@@ -19,17 +21,17 @@ import {
 } from "@quorate/core/recipe";
 import { isRevokeMessage, type LockContender, readFirstContender, revokeMessage } from "../contender.ts";
 import { encodeRevokedHolder } from "../revoked-holder.ts";
-import type { Attempt, AttemptOptions } from "./layers.ts";
+import type { AcquireOptions } from "./options.ts";
 
-/** Makes the attempt without `onRevoke`, and then watches for a revocation request until the lease ends. */
-export async function attemptRevocably(
-  attempt: Attempt,
+/** Like `acquireLease()`, and then watches for a revocation request until the lease ends. */
+export async function acquireRevocableLease(
   client: Client,
   session: Session,
-  { onRevoke, release = deleteOwnNode, ...options }: AttemptOptions,
+  queue: WaitQueue,
+  { onRevoke, release = deleteOwnNode, ...options }: AcquireLeaseOptions & Pick<AcquireOptions, "onRevoke">,
 ): Promise<NodeLease | undefined> {
   let stopWatching: (() => void) | undefined;
-  const lease = await attempt(session, {
+  const lease = await acquireLease(session, queue, {
     ...options,
     release: (_, path) => {
       stopWatching?.();
