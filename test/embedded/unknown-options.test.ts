@@ -54,7 +54,7 @@ const calls: readonly (readonly [meant: string, wrong: string, call: (options: n
   ["priority", "prio", (options) => new LeaderLatch(client, path, options)],
   ["timeoutMs", "timeout", (options) => new LeaderLatch(client, path).run(() => {}, options)],
   ["signal", "signals", (options) => new LeaderLatch(client, path).terms(options)],
-  ["weight", "weigth", (options) => new Shards(client, path, { count: 1, ...(options as object) })],
+  ["weight", "weigth", (options) => new Shards(client, path, options)],
   ["signal", "signals", (options) => new Shards(client, path, { count: 1 }).run(() => {}, options)],
   ["healthCheck", "healthcheck", (options) => EphemeralNode.keep(client, path, null, options)],
   ["healthCheck", "healthcheck", (options) => new Group(client, path).join("me", null, options)],
@@ -92,6 +92,13 @@ test.each(calls)("the error suggests %s for the unknown option %s", async (meant
   const message = expect.stringContaining(`has no option "${wrong}": did you mean ${meant}?`);
   await expect(calling()).rejects.toMatchObject({ code: "INVALID_ARGUMENT", message });
   expect(await client.exists(path)).toBeUndefined();
+});
+
+test("every call rejects null as its options with INVALID_ARGUMENT", async () => {
+  for (const [, , call] of calls) {
+    const calling = async (): Promise<unknown> => call(null as never);
+    await expect(calling(), String(call)).rejects.toMatchObject({ code: "INVALID_ARGUMENT" });
+  }
 });
 
 test("acquire() rejects null as its options, and does not throw synchronously", async () => {

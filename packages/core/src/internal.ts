@@ -9,6 +9,7 @@ export { ErrorCode } from "@quorate/protocol";
 export {
   bytesOf,
   callOptionNames,
+  checkObject,
   checkOptions,
   checkPathComponent,
   defineCallOptions,

@@ -1,5 +1,6 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Client } from "@quorate/core";
+import { checkObject } from "@quorate/core/internal";
 import { PageServer } from "./http/page-server.ts";
 import { Inspection, type InspectionOptions } from "./inspection/inspection.ts";
 
@@ -40,6 +41,7 @@ export interface InspectorOptions extends InspectionOptions {
  * ```
  */
 export async function createInspector(client: Client, options: InspectorOptions = {}): Promise<Inspector> {
+  checkObject(options, { op: "createInspector" });
   const { authorOf, ...others } = options;
   const inspection = await Inspection.open(client, others);
   const server = new PageServer(inspection, options.allowChanges === true, authorOf);

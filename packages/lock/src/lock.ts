@@ -9,6 +9,7 @@ import {
 } from "@quorate/core";
 import {
   checkClient,
+  checkObject,
   cleanupTimeoutMs,
   defineOptions,
   type LeasedResource,
@@ -49,18 +50,13 @@ export abstract class Lock<Options extends CallOptions = CallOptions, Held exten
    * @param optionNames the options that `acquire()` accepts
    * @throws InvalidArgumentError if the path or an option is invalid
    */
-  constructor(
-    client: Client,
-    path: string,
-    { onSuspended }: LockOptions,
-    optionNames: OptionNames<Options>,
-    kind = "lock",
-  ) {
+  constructor(client: Client, path: string, options: LockOptions, optionNames: OptionNames<Options>, kind = "lock") {
     checkClient(client, { op: "lock", path });
     validatePath(path, "lock");
+    checkObject(options, { op: "lock", path });
     this.path = path;
     this.client = client;
-    this.onSuspended = suspendedPolicy(onSuspended, { op: "lock", path });
+    this.onSuspended = suspendedPolicy(options.onSuspended, { op: "lock", path });
     this.resource = { kind, path };
     this.#optionNames = optionNames;
   }

@@ -3,6 +3,7 @@ import {
   callOptionNames,
   checkClient,
   checkedSchema,
+  checkObject,
   checkOptions,
   cleanupTimeoutMs,
   codecOf,
@@ -254,6 +255,7 @@ export class Queue<Value = unknown, Input = Value> {
 
   async #put(op: string, values: readonly Input[], options: PutOptions): Promise<PutResult | undefined> {
     const context = { op, path: this.path };
+    checkObject(options, context);
     const { priority = 0, delayMs = 0, key } = options;
     checkPriority(priority, context);
     checkDelay(delayMs, context);
