@@ -1,5 +1,5 @@
 import { LeaseLostError, ServerError, type Session } from "@quorate/core";
-import { backoffMs, deleteOwnNode, pause, waitForDeletion } from "@quorate/core/internal";
+import { backoffMs, DeletionWatch, deleteOwnNode, pause, waitForDeletion } from "@quorate/core/internal";
 import { retryAcrossSessions, retryInSession } from "@quorate/core/recipe";
 import type { Entered } from "./enter.ts";
 import {
@@ -25,6 +25,8 @@ type LeaveStep =
   /** `ending` is the record written by the last member to leave, if there is one. */
   | { readonly kind: "over"; readonly ending: RoundEnding | undefined }
   | { readonly kind: "wait"; readonly blocker: string }
+  /** The blocker is not on the roster, so it may belong to the next round and be waiting for this member. */
+  | { readonly kind: "wait-in-round"; readonly blocker: string; readonly readyCzxid: bigint }
   /** Records that the member is leaving. With `stays`, its znode remains for the others to wait on. */
   | { readonly kind: "announce"; readonly roster: Roster; readonly version: number; readonly stays: boolean }
   /** The member has already recorded that, and no longer needs to keep its znode. */
@@ -71,7 +73,10 @@ function nextLeaveStep(
   if (!hasLeft) return { kind: "announce", roster: withLeft(roster, name), version, stays: isLowest && waits };
   if (isPresent && !(isLowest && waits)) return { kind: "delete" };
   if (!waits) return { kind: "over", ending: undefined };
-  return { kind: "wait", blocker: (isLowest ? others.at(-1) : others[0]) as string };
+  const blocker = (isLowest ? others.at(-1) : others[0]) as string;
+  return isIn(roster, blocker)
+    ? { kind: "wait", blocker }
+    : { kind: "wait-in-round", blocker, readyCzxid: ready.czxid };
 }
 
 /**
@@ -146,6 +151,12 @@ async function performStep(
     case "wait":
       await waitForDeletion(session, memberPath(barrier, step.blocker), signal).done;
       return true;
+    case "wait-in-round": {
+      const deletion = waitForDeletion(session, memberPath(barrier, step.blocker), signal);
+      const roundEnd = new DeletionWatch(session, { path: barrier.ready, czxid: step.readyCzxid }, deletion.cancel);
+      await deletion.done.finally(() => roundEnd.stop());
+      return true;
+    }
     case "delete":
       await deleteOwnNode(session, path);
       return true;

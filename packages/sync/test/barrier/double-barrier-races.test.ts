@@ -67,6 +67,21 @@ describe("DoubleBarrier races between a read and the following write", () => {
     expect(await at(other)).toEqual([]);
   });
 
+  test("leave() stops waiting for a member of the next round when its own round ends", async ({ zookeeper }) => {
+    await using client = await zookeeper.connect();
+    await using other = await zookeeper.connect();
+    const [a, b] = [memberOf(client, "a"), memberOf(other, "b")];
+    const [, stay] = await Promise.all([a.enter(), b.enter()]);
+    await stay.release();
+    // The name sorts first, so `a` waits for this znode.
+    await guest(other, "!next");
+    const leaving = a.leave();
+    await eventually(() => zookeeper.server?.leaks().watches.some((watch) => watch.path === `${path}/!next`));
+    await other.delete(`${path}/ready`);
+    expect(await leaving).toMatchObject({ members: 2, lost: [] });
+    await other.delete(`${path}/!next`);
+  });
+
   test("only the last of many concurrent enter() calls opens the round", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const members = Array.from({ length: 30 }, (_, index) => memberOf(client, `${index}`, 30));
