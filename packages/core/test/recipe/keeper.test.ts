@@ -161,6 +161,19 @@ describe("EphemeralNode", () => {
     await driver.session.serve();
     expect([node.isPresent, tree().data("/n")]).toEqual([true, "1"]);
   });
+
+  it("set() writes to a sequential znode that it cannot read, and does not create a second one", async () => {
+    const node = await kept("1", { mode: "ephemeral-sequential" });
+    const { state } = node;
+    const path = state.kind === "present" ? state.path : expect.fail("the node is absent");
+    vi.spyOn(client.session, "capabilities", "get").mockReturnValue(new Set());
+    const setting = node.set("2");
+    await driver.session.serve(1);
+    await driver.session.respondWithError(ErrorCode.NO_AUTH);
+    await served(setting);
+    expect([node.state, tree().data(path)]).toEqual([state, "2"]);
+    await served(node.close());
+  });
 });
 
 describe("EphemeralNode after session expiry", () => {

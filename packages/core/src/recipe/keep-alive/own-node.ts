@@ -48,8 +48,8 @@ export async function removeOwn(node: OwnNode, ownership: Ownership): Promise<vo
 }
 
 /**
- * Reads the stat first, because the server can check a version but not a czxid. Without read permission, the session's
- * list of ephemerals identifies the znode. Retries on connection loss and on version conflicts.
+ * Reads the stat first, because the server can check a version but not a czxid. Without read permission, a unique
+ * name or the session's list of ephemerals identifies the znode. Retries on connection loss and on version conflicts.
  *
  * @returns whether the znode was changed, or NoAuthError if its owner cannot be determined
  * @throws the server's error, or the error that ended the session
@@ -63,8 +63,12 @@ async function changeOwn(
     const stat = await statOrNoAuth(session, path);
     if (stat === undefined) return false;
     const isUnreadable = stat instanceof NoAuthError;
-    if (isUnreadable && !(ownership.isEphemeral && session.capabilities.has("ephemerals"))) return stat;
-    if (!(await (isUnreadable ? isOwnEphemeral(session, path) : ownership.isOwn(session, stat)))) return false;
+    if (!isUnreadable) {
+      if (!(await ownership.isOwn(session, stat))) return false;
+    } else if (!ownership.hasUniqueName) {
+      if (!(ownership.isEphemeral && session.capabilities.has("ephemerals"))) return stat;
+      if (!(await isOwnEphemeral(session, path))) return false;
+    }
     try {
       await change(isUnreadable ? undefined : stat.version);
       return true;

@@ -51,6 +51,11 @@ export class Ownership {
     return isSessionBound(this.#creation);
   }
 
+  /** Whether no other process can create a znode at the same path. */
+  get hasUniqueName(): boolean {
+    return this.#creation.mode === "ephemeral-sequential";
+  }
+
   get isStarting(): boolean {
     return this.#isStarting;
   }
