@@ -121,10 +121,11 @@ export function runCoordinator(client: Client, path: string): RunCoordinator {
       const run = `run-${systemRandom.uuid()}`;
       // Create this znode before the claim: a reader that finds a run without its znode assumes that the process died.
       const node = await keepAlive(client, joinPath(directory, run), by);
+      const { session } = client;
       const untrack = drain.track(`schedule ${directory}`);
       let isOurs = false;
       try {
-        await clock.refresh(() => client.set(node.path, by));
+        await clock.refresh(() => session.set(node.path, by));
         if (isEarly(at, clock.earliestMs)) {
           const aheadS = Math.round((at.getTime() - clock.earliestMs) / 1000);
           client.logger.warn(

@@ -1,6 +1,7 @@
+import { ServerClock } from "@quorate/core/internal";
 import { zookeeperTest } from "@quorate/testing/vitest";
 import cron, { type RunCoordinator as NodeCronCoordinator, type TaskContext } from "node-cron";
-import { describe, expect, expectTypeOf } from "vitest";
+import { describe, expect, expectTypeOf, vi } from "vitest";
 import { eventually } from "../../../test/support/eventually.ts";
 import { failureOf } from "../../../test/support/failures.ts";
 import { type RunCoordinator, readSchedule, runCoordinator } from "../src/index.ts";
@@ -69,6 +70,20 @@ describe("runCoordinator()", () => {
     // Both runs have left the history by now.
     for (const minute of [5, 3]) expect(await coordinator.shouldRun(key(minute))).toBe(false);
     expect((await readSchedule(client, "/late/report"))?.history).toHaveLength(50);
+  });
+
+  test("shouldRun() reports a session that expires before the claim, not its missing znode", async ({ zookeeper }) => {
+    await using client = await zookeeper.connect();
+    const refresh = vi.spyOn(ServerClock.prototype, "refresh").mockImplementationOnce(async (write) => {
+      zookeeper.server?.expireSession(client.session.id);
+      for await (const state of client.states()) if (state !== "connected") break;
+      await write();
+    });
+    const coordinator = runCoordinator(client, "/expired");
+    const failure = await failureOf(coordinator.shouldRun(key(0))).finally(() => refresh.mockRestore());
+    expect(failure).toMatchObject({ code: "SESSION_EXPIRED", outcome: "not-applied" });
+    expect(await coordinator.shouldRun(key(0))).toBe(true);
+    await coordinator.onComplete(key(0));
   });
 
   test("reports a run as interrupted if its process dies", async ({ zookeeper }) => {
