@@ -106,11 +106,13 @@ export const registryScenarios: readonly Scenario[] = [
   {
     name: "DubboRegistry that discovers an interface",
     start(scene) {
-      const { opens, until } = scene;
+      const { opens, watches, until } = scene;
       const [mine, theirs] = pair(scene, (client) => new DubboRegistry(client));
       return async () => {
         const names = await opens((call) => mine.services(call));
         const service = await opens((call) => mine.discover(provider.name, { by: "interface", ...call }));
+        watches((call) => names.watch(call));
+        watches((call) => service.watch(call));
         await using _registration = await theirs.register(provider);
         await until(() => names.names.includes(provider.name) && service.instances.length === 1 && !service.stale);
       };

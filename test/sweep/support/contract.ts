@@ -13,7 +13,7 @@ export type CallKind = "waiting" | "read" | "write" | "cleanup";
 export function allowedCodes(
   kind: CallKind,
   effect: Effect,
-  { client, server }: Variant,
+  { client, server, keepsWatches }: Variant,
   scenario: Scenario,
 ): readonly string[] {
   const isOneShot = kind === "read" || kind === "write";
@@ -22,21 +22,23 @@ export function allowedCodes(
   // Keeper cannot resume a session.
   switch (effect === "disconnect" && server?.keeper === true ? "expiry" : effect) {
     case "disconnect":
-      // A read that times out has no outcome to find out, so the client passes the error on.
-      if (kind === "read" && !retries) return ["CONNECTION_LOSS", "OPERATION_TIMEOUT"];
-      return (isOneShot && !retries) || (kind === "write" && scenario.recoversWrites !== true)
-        ? ["CONNECTION_LOSS"]
-        : [];
+      // A read that times out has no outcome to find out, so the client passes the error on. Many writes read first.
+      if (isOneShot && !retries) return ["CONNECTION_LOSS", "OPERATION_TIMEOUT"];
+      return kind === "write" && scenario.recoversWrites !== true ? ["CONNECTION_LOSS"] : [];
     case "expiry":
       return isOneShot ? ["CONNECTION_LOSS", "SESSION_EXPIRED", "LEASE_LOST"] : ["LEASE_LOST"];
     case "read-only":
-      return isOneShot ? ["CONNECTION_LOSS", "SESSION_EXPIRED", "LEASE_LOST", "NOT_READ_ONLY"] : ["LEASE_LOST"];
+      // A read-only member lacks the znodes that were created after it lost the quorum.
+      return isOneShot
+        ? ["CONNECTION_LOSS", "SESSION_EXPIRED", "LEASE_LOST", "NOT_READ_ONLY", "NO_NODE"]
+        : ["LEASE_LOST"];
     case "throttling":
       return isOneShot && !retries ? ["THROTTLED_OP"] : [];
     case "overload":
       return isOneShot ? ["THROTTLED_OP"] : [];
     case "denial":
-      return ["NO_AUTH"];
+      // These servers have only one-shot watches, so an open watcher can be denied its next one, and then closes.
+      return kind === "write" && keepsWatches === true ? ["NO_AUTH", "CLOSED"] : ["NO_AUTH"];
     case "abort":
       return ["ABORTED"];
     case "close":

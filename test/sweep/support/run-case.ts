@@ -185,7 +185,8 @@ class Run implements Program {
     await client.close();
     await other.close();
     await server.close();
-    await sleep(1);
+    // A queue removes its unused marker after 200 ms, on a timer that does not keep the process alive.
+    await sleep(effect === "close" ? 201 : 1);
     if (vi.getTimerCount() > 0) this.violations.push(`${vi.getTimerCount()} timers remain after close()`);
   }
 

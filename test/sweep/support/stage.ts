@@ -1,4 +1,4 @@
-import type { Acl, Client } from "@quorate/core";
+import type { Acl, Client, Session } from "@quorate/core";
 import type { EmbeddedServer } from "@quorate/testing";
 import { allowedCodes, type CallKind } from "./contract.ts";
 import type { Fault } from "./faults.ts";
@@ -36,6 +36,8 @@ export class Stage {
   #cleanups: (() => Promise<unknown>)[] = [];
   #holders: { readonly resource: string; readonly lease: Held; readonly share: number }[] = [];
   #hasLoopEnded = false;
+  /** The session that an operator has expired. */
+  #expired: Session | undefined;
 
   constructor(options: StageOptions) {
     this.#options = options;
@@ -92,6 +94,8 @@ export class Stage {
   /** No client can know in time that an operator has expired its session, so its leases may overlap later ones. */
   forgetHolders(): void {
     this.#holders = [];
+    const { client } = this.#options;
+    if (client.serverVersion !== undefined) this.#expired = client.session;
   }
 
   /** Runs a round, ends its loops and tasks, and closes what it has opened. */
@@ -197,6 +201,8 @@ export class Stage {
   }
 
   #occupy(resource: string, lease: Held, share: number): void {
+    // An acquire can still resolve from a response that was sent before the expiry.
+    if (this.#expired?.signal.aborted === false) return;
     this.#holders = [...this.#holders, { resource, lease, share }].filter((holder) => isHeld(holder.lease));
     const total = this.#holders.reduce((sum, holder) => sum + (holder.resource === resource ? holder.share : 0), 0);
     if (total > 1) this.#options.violations.push(`too many holders of ${resource}`);
