@@ -8,7 +8,7 @@ class Account {
   balance = 0;
   terms = 0;
 
-  @WithLock("/locks/account")
+  @WithLock("/locks/account", { reentrant: true })
   async credit() {
     const read = this.balance;
     await nextTurn();
@@ -24,6 +24,11 @@ class Account {
   @WithLock("/locks/account")
   async write() {
     await currentLease().transaction().commit();
+  }
+
+  @WithLock("/locks/account", { reentrant: false, timeoutMs: 20 })
+  async audit(): Promise<void> {
+    await this.audit();
   }
 
   @RunAsLeader("/leaders/account")
@@ -54,6 +59,10 @@ describe.each(
     expect(account.balance).toBe(4);
     expect(leases.flat().map(({ fencingToken }) => fencingToken)).toEqual([1n, 2n, 2n, 3n]);
     expect(() => leases[0].assertHeld()).toThrow("was released");
+  });
+
+  test("a nested call with reentrant: false rejects with TimeoutError", async () => {
+    await expect((await create()).audit()).rejects.toMatchObject({ name: "TimeoutError" });
   });
 
   test("transaction() throws an error that names the remedy", async () => {

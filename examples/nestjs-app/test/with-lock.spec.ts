@@ -1,11 +1,11 @@
-import { once } from "node:events";
+import { EventEmitter, once } from "node:events";
 import { Controller, Get, Inject, Injectable, Param, Scope, SetMetadata } from "@nestjs/common";
 import { REQUEST } from "@nestjs/core";
 import { Client, LeaseLostError, TimeoutError } from "@quorate/core";
 import { Mutex } from "@quorate/lock";
 import { currentLease, WithLock } from "@quorate/nestjs";
 import { of } from "rxjs";
-import { contenders, eventually, gate, observer, server, start } from "./support";
+import { contenders, eventually, gate, logged, observer, server, start } from "./support";
 
 @Injectable()
 class Locks {
@@ -59,6 +59,64 @@ test("a nested call that outlives its caller keeps the lock", async () => {
   work.open();
   await nested;
   expect(contenders("/a")).toEqual([]);
+});
+
+describe("reentrant", () => {
+  class Exclusive {
+    @WithLock("/a", { reentrant: false })
+    async wait<T>(work: () => T): Promise<T> {
+      return work();
+    }
+
+    @WithLock("/a", { reentrant: false, timeoutMs: 50 })
+    async impatient(): Promise<void> {}
+
+    @WithLock("/a", { reentrant: true })
+    async share(): Promise<void> {}
+
+    @WithLock("/a")
+    async unspecified(): Promise<void> {}
+  }
+  let locks: Locks;
+  let exclusive: Exclusive;
+
+  beforeEach(async () => {
+    const app = await start({ providers: [Locks, Exclusive] });
+    [locks, exclusive] = [app.get(Locks), app.get(Exclusive)];
+  });
+
+  test("false makes a call from an event listener wait for the holder that emitted the event", async () => {
+    const events = new EventEmitter();
+    const work = jest.fn(() => currentLease().fencingToken);
+    const listened = new Promise<bigint>((resolve) => events.on("paid", () => resolve(exclusive.wait(work))));
+    const token = await locks.under("/a", async () => {
+      events.emit("paid");
+      await eventually(() => expect(contenders("/a").length + work.mock.calls.length).toBe(2));
+      expect(work).not.toHaveBeenCalled();
+      return currentLease().fencingToken;
+    });
+    expect([(await listened) > token, logged, contenders("/a")]).toEqual([true, [], []]);
+  });
+
+  test("false makes an awaited nested call reject with TimeoutError", async () => {
+    await expect(exclusive.wait(() => exclusive.impatient())).rejects.toBeInstanceOf(TimeoutError);
+    expect(contenders("/a")).toEqual([]);
+  });
+
+  test("true shares the lock of any holder without a warning", async () => {
+    await exclusive.wait(() => exclusive.share());
+    expect(logged).toEqual([]);
+  });
+
+  test("without the option, only the first nested call of each method logs a warning", async () => {
+    await locks.under("/b", () => exclusive.unspecified());
+    expect(logged).toEqual([]);
+    for (const path of ["/a", "/b"]) await locks.under(path, () => locks.under(path, () => exclusive.unspecified()));
+    expect(logged).toEqual([
+      expect.stringMatching(/^Locks.under shares the held lock \/a .*reentrant: false/),
+      expect.stringMatching(/^Exclusive.unspecified shares/),
+    ]);
+  });
 });
 
 describe("concurrent nested calls with the same path", () => {
@@ -224,5 +282,6 @@ test("misuse fails with an error that names the mistake", async () => {
   expect(() => currentLease()).toThrow("inside a method with @WithLock()");
   expect(() => WithLock("relative")).toThrow('"relative"');
   expect(() => WithLock("/a", { timeout: 1 } as object)).toThrow("timeoutMs");
+  expect(() => WithLock("/a", { reentrant: "false" } as object)).toThrow("reentrant must be a boolean");
   expect(() => WithLock("/a")(Locks, "create", { value() {} })).toThrow("must be an instance method");
 });

@@ -1,5 +1,5 @@
 import { AsyncLocalStorage } from "node:async_hooks";
-import { InvalidArgumentError, type Lease } from "@quorate/core";
+import { InvalidArgumentError, type Lease, type Logger } from "@quorate/core";
 import { clampDelay, onceAborted, timers, withCallerSignal } from "@quorate/core/internal";
 import { type CallOptions, withDeadline } from "@quorate/core/recipe";
 import type { ExclusiveLockOptions } from "@quorate/lock";
@@ -15,6 +15,14 @@ export interface ReentrantLock {
 }
 
 export type LockFactory = (path: string, options: ExclusiveLockOptions) => ReentrantLock;
+
+/** A method with `@WithLock()`, and the options of its decorator. */
+export interface LockedMethod {
+  readonly name: string;
+  readonly timeoutMs: number | undefined;
+  readonly reentrant: boolean | undefined;
+  readonly lockOptions: ExclusiveLockOptions;
+}
 
 /** A running call of a method with `@WithLock()`. */
 interface Hold {
@@ -48,24 +56,22 @@ export function currentLease(): Lease {
 export class LockRunner {
   readonly calls: RunningCalls = new RunningCalls();
   readonly #createLock: LockFactory;
+  readonly #logger: Pick<Logger, "warn">;
+  readonly #warned = new WeakSet<LockedMethod>();
   /** The calls that are waiting for their locks, each with its timer from `limitWaits()`. */
   readonly #waiting = new Map<AbortController, ReturnType<typeof timers.setTimeout> | undefined>();
   readonly #abandoned = new AbortController();
   #maxWaitMs: number | undefined;
 
-  constructor(createLock: LockFactory) {
+  constructor(createLock: LockFactory, logger: Pick<Logger, "warn">) {
     this.#createLock = createLock;
+    this.#logger = logger;
   }
 
-  run(
-    name: string,
-    path: string,
-    options: ExclusiveLockOptions & Pick<CallOptions, "timeoutMs">,
-    call: () => Promise<unknown>,
-  ): Promise<unknown> {
-    const { timeoutMs, ...lockOptions } = options;
+  run(method: LockedMethod, path: string, call: () => Promise<unknown>): Promise<unknown> {
+    const { name } = method;
     return withCallerSignal({ signal: this.#abandoned.signal }, { op: name, path }, () =>
-      this.calls.track(name, this.#run(path, lockOptions, timeoutMs, call)),
+      this.calls.track(name, this.#run(method, path, call)),
     );
   }
 
@@ -85,16 +91,14 @@ export class LockRunner {
     this.#abandoned.abort(shuttingDown());
   }
 
-  async #run(
-    path: string,
-    options: ExclusiveLockOptions,
-    timeoutMs: number | undefined,
-    call: () => Promise<unknown>,
-  ): Promise<unknown> {
+  async #run(method: LockedMethod, path: string, call: () => Promise<unknown>): Promise<unknown> {
+    const { timeoutMs, reentrant, lockOptions } = method;
     const outer = holds.getStore()?.filter(({ isRunning }) => isRunning) ?? [];
-    const enclosing = outer.findLast((hold) => hold.runner === this && hold.lock.path === path);
+    const enclosing =
+      reentrant === false ? undefined : outer.findLast((hold) => hold.runner === this && hold.lock.path === path);
     enclosing?.lease.assertHeld();
-    const lock = enclosing?.lock ?? this.#createLock(path, options);
+    if (enclosing !== undefined && reentrant === undefined) this.#warnOfSharedLock(method, path);
+    const lock = enclosing?.lock ?? this.#createLock(path, lockOptions);
     const turn = (enclosing?.nested ?? lock.turns)?.enqueue();
     const nested = new Turns();
     const waiting = new AbortController();
@@ -119,6 +123,14 @@ export class LockRunner {
       // Nested calls that outlive this call must not overlap its successor.
       turn?.end(nested.idle);
     }
+  }
+
+  #warnOfSharedLock(method: LockedMethod, path: string): void {
+    if (this.#warned.has(method)) return;
+    this.#warned.add(method);
+    this.#logger.warn(
+      `${method.name} shares the held lock ${path} because it was called in the holder's asynchronous context, which a shared queue or an event emitter also passes to unrelated calls; in @WithLock(), set reentrant: false to wait for the lock, or reentrant: true if the call is nested`,
+    );
   }
 
   #startWaiting(waiting: AbortController): void {

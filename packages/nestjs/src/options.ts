@@ -43,11 +43,15 @@ export function resolveOptions(options: QuorateModuleOptions): ResolvedOptions {
   if (typeof options !== "object" || options === null) {
     throw new InvalidArgumentError(`options must be an object, got ${typeof options}`, context);
   }
-  const { servers, shutdownTimeoutMs = 10_000, logger = new Logger("Quorate"), ...others } = options;
+  const { servers, shutdownTimeoutMs = 10_000, logger = defaultLogger(), ...others } = options;
   if (typeof servers !== "string" && !Array.isArray(servers))
     throw invalidArgument("servers", "a connect string or an array of servers", servers, context);
   checkNumber("shutdownTimeoutMs", shutdownTimeoutMs, { min: 0, max: Number.POSITIVE_INFINITY }, context);
   return { servers, shutdownTimeoutMs, connectOptions: { ...others, logger } };
+}
+
+export function defaultLogger(): Logger {
+  return new Logger("Quorate");
 }
 
 const context = { op: "QuorateModule" };

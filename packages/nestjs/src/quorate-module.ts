@@ -12,8 +12,8 @@ import { countProviders, onCreationFailure, onEachInstance, pinHookOrder } from 
 import { QuorateHealthIndicator } from "./health-indicator.ts";
 import { Lifecycle } from "./lifecycle.ts";
 import { localLocks } from "./local-locks.ts";
-import { type LockFactory, LockRunner } from "./lock-runner.ts";
-import { type QuorateModuleOptions, type ResolvedOptions, resolveOptions } from "./options.ts";
+import { LockRunner } from "./lock-runner.ts";
+import { defaultLogger, type QuorateModuleOptions, type ResolvedOptions, resolveOptions } from "./options.ts";
 import { attachRunner, lockRunner } from "./with-lock.ts";
 
 const { ConfigurableModuleClass, MODULE_OPTIONS_TOKEN } = new ConfigurableModuleBuilder<QuorateModuleOptions>()
@@ -69,7 +69,7 @@ export class QuorateModule {
     const locks: Provider = {
       provide: lockRunner,
       inject: [ModulesContainer],
-      useFactory: (modules: ModulesContainer) => createLockRunner(modules, localLocks()),
+      useFactory: (modules: ModulesContainer) => attachToAll(modules, new LockRunner(localLocks(), defaultLogger())),
     };
     return { module: QuorateModule, global: true, providers: [locks], exports: [lockRunner] };
   }
@@ -95,8 +95,7 @@ export function InjectQuorate(): PropertyDecorator & ParameterDecorator {
 // oxlint-disable-next-line typescript/no-extraneous-class -- Nest identifies a module by its class.
 class QuorateJobsModule {}
 
-function createLockRunner(modules: ModulesContainer, createLock: LockFactory): LockRunner {
-  const runner = new LockRunner(createLock);
+function attachToAll(modules: ModulesContainer, runner: LockRunner): LockRunner {
   onEachInstance(modules, (instance) => attachRunner(instance, runner));
   return runner;
 }
@@ -131,7 +130,10 @@ const providers: Provider[] = [
     provide: lockRunner,
     inject: [Client, ModulesContainer],
     useFactory: (client: Client, modules: ModulesContainer) =>
-      createLockRunner(modules, (path, options) => new Mutex(client, path, { ...options, reentrant: true })),
+      attachToAll(
+        modules,
+        new LockRunner((path, options) => new Mutex(client, path, { ...options, reentrant: true }), client.logger),
+      ),
   },
   {
     provide: Lifecycle,

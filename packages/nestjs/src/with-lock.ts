@@ -1,10 +1,11 @@
 import { Inject } from "@nestjs/common";
 import { InvalidArgumentError } from "@quorate/core";
-import { checkOptions, defineOptions, type OptionNames, validatePath } from "@quorate/core/internal";
+import { checkOptions, defineOptions, invalidArgument, type OptionNames, validatePath } from "@quorate/core/internal";
 import type { ExclusiveLockOptions } from "@quorate/lock";
 import { localLocks } from "./local-locks.ts";
-import { LockRunner } from "./lock-runner.ts";
+import { type LockedMethod, LockRunner } from "./lock-runner.ts";
 import { eagerResult, instanceMethod, methodName } from "./method.ts";
+import { defaultLogger } from "./options.ts";
 
 export interface WithLockOptions extends ExclusiveLockOptions {
   /**
@@ -12,10 +13,21 @@ export interface WithLockOptions extends ExclusiveLockOptions {
    * itself. Default: no timeout.
    */
   readonly timeoutMs?: number | undefined;
+  /**
+   * Whether a call shares the lock of a running method with the same path if it has that method's asynchronous context.
+   * A nested call has that context, but so can an unrelated call that arrives through a shared queue or an event
+   * emitter, and that call would run concurrently with the holder.
+   *
+   * - `false`: every call waits for the lock. A holder that awaits such a call deadlocks until `timeoutMs`.
+   * - `true`: the call shares the lock.
+   * - Default: as `true`, but the method's first such call logs a warning.
+   */
+  readonly reentrant?: boolean | undefined;
 }
 
 const withLockOptions: OptionNames<WithLockOptions> = defineOptions({
   timeoutMs: true,
+  reentrant: true,
   id: true,
   onSuspended: true,
   lockDelayMs: true,
@@ -32,10 +44,11 @@ export const lockRunner: unique symbol = Symbol(
 );
 
 /**
- * Runs each call of the method under a `Mutex`. The method becomes asynchronous; `currentLease()` returns its lease. A
- * call from inside a method that holds the same path shares that method's lock. Several such calls run one at a time,
- * in the order of the calls, and `timeoutMs` limits that wait too. A nested call that its caller does not await runs
- * concurrently with the rest of the caller.
+ * Runs each call of the method under a `Mutex`. The method becomes asynchronous; `currentLease()` returns its lease.
+ *
+ * Unless `reentrant` is false, a call from inside a method that holds the same path shares that method's lock. Several
+ * such calls run one at a time, in the order of the calls, and `timeoutMs` limits that wait too. A nested call that its
+ * caller does not await runs concurrently with the rest of the caller.
  *
  * It works in providers and controllers of any scope, also from `useFactory`, except for a factory in a lazy-loaded
  * module. It combines with other decorators, such as `@Get()`, in either order.
@@ -44,7 +57,7 @@ export const lockRunner: unique symbol = Symbol(
  * method ended, with TimeoutError, and with AbortedError if it outlasts shutdown.
  *
  * @param path the lock's path, or a function that computes it from the method's arguments
- * @throws InvalidArgumentError on an invalid path or an unknown option
+ * @throws InvalidArgumentError on an invalid path or option
  */
 export function WithLock(
   path: string | ((...args: never[]) => string),
@@ -52,9 +65,13 @@ export function WithLock(
 ): MethodDecorator {
   if (typeof path !== "function") validatePath(path, "WithLock");
   checkOptions(options, withLockOptions, { op: "WithLock" });
+  const { timeoutMs, reentrant, ...lockOptions } = options;
+  if (reentrant !== undefined && typeof reentrant !== "boolean")
+    throw invalidArgument("reentrant", "a boolean", reentrant, { op: "WithLock" });
   return (target, key, descriptor: PropertyDescriptor) => {
     const method = instanceMethod("WithLock", target, key, descriptor);
     const name = methodName(target, key);
+    const definition: LockedMethod = { name, timeoutMs, reentrant, lockOptions };
     async function locked(this: { readonly [lockRunner]?: object } | undefined, ...args: never[]): Promise<unknown> {
       const injected = this?.[lockRunner];
       if (injected === undefined) {
@@ -62,7 +79,7 @@ export function WithLock(
         throw new InvalidArgumentError(message, { op: "WithLock" });
       }
       const call = async (): Promise<unknown> => eagerResult(name, await method.apply(this, args));
-      return runnerFor(injected).run(name, typeof path === "function" ? path(...args) : path, options, call);
+      return runnerFor(injected).run(definition, typeof path === "function" ? path(...args) : path, call);
     }
     // Decorators such as @Get() store their metadata on the function, and Nest and Swagger read its name.
     for (const metadataKey of Reflect.getOwnMetadataKeys(method)) {
@@ -92,7 +109,7 @@ const runnersOfMocks = new WeakMap<object, LockRunner>();
  */
 function runnerFor(injected: object): LockRunner {
   if (injected instanceof LockRunner) return injected;
-  const runner = runnersOfMocks.get(injected) ?? new LockRunner(localLocks());
+  const runner = runnersOfMocks.get(injected) ?? new LockRunner(localLocks(), defaultLogger());
   runnersOfMocks.set(injected, runner);
   return runner;
 }
