@@ -1,3 +1,4 @@
+import { get as httpGet } from "node:http";
 import { Controller, Get, Global, Injectable, Module, type ModuleMetadata } from "@nestjs/common";
 import { Client } from "@quorate/core";
 import type { Term } from "@quorate/leader";
@@ -162,6 +163,107 @@ describe("shutdown", () => {
     work.open();
     expect(await holding).toBe("done");
     await closed;
+  });
+
+  describe("before onApplicationShutdown()", () => {
+    let events: string[];
+    let work: ReturnType<typeof gate>;
+
+    @Controller()
+    class Ledger {
+      @WithLock((path: string) => path, { reentrant: true })
+      async under(_path: string, callback: () => unknown) {
+        await callback();
+      }
+
+      @Get()
+      write(path = "/lock") {
+        return this.under(path, async () => {
+          events.push(`start ${path}`);
+          await work.opened;
+          events.push(`end ${path}`);
+        });
+      }
+    }
+    class Database {
+      onApplicationShutdown = () => events.push("database closes");
+    }
+    @Global()
+    @Module({ providers: [Database] })
+    class Shared {}
+
+    /** `finishing()` resolves when the module waits for the running methods, and so rejects a call that was waiting. */
+    async function open(options = {}) {
+      [events, work] = [[], gate()];
+      const app = await start({ imports: [Shared, quorate(options)], controllers: [Ledger], providers: [Database] });
+      const ledger = app.get(Ledger);
+      await new Mutex(observer, "/taken").acquire();
+      const waiting = ledger.write("/taken").catch((error: Error) => error.name);
+      const finishing = async () => expect(await waiting).toBe("AbortedError");
+      return { app, ledger, finishing };
+    }
+    const closes = ["database closes", "database closes"];
+
+    test("close() waits for a running method, and rejects the calls that a timer starts meanwhile", async () => {
+      const { app, ledger, finishing } = await open();
+      const running = ledger.write();
+      await eventually(() => expect(events).toEqual(["start /lock"]));
+      const closed = app.close();
+      await finishing();
+      const late = ledger.write("/free").catch((error: Error) => error.name);
+      work.open();
+      await Promise.all([running, closed]);
+      expect([await late, events, logged]).toEqual(["AbortedError", ["start /lock", "end /lock", ...closes], []]);
+    });
+
+    test("close() waits for the method of a request whose caller has disconnected", async () => {
+      const { app, finishing } = await open();
+      await app.listen(0, "127.0.0.1");
+      const request = httpGet(await app.getUrl()).on("error", () => {});
+      await eventually(() => expect(events).toEqual(["start /lock"]));
+      request.destroy();
+      const closed = app.close();
+      await finishing();
+      work.open();
+      await closed;
+      expect(events).toEqual(["start /lock", "end /lock", ...closes]);
+    });
+
+    test("close() lets a running method finish its nested calls, both waiting and new", async () => {
+      const { app, ledger, finishing } = await open();
+      const other = await new Mutex(observer, "/other").acquire();
+      const running = ledger.under("/lock", async () => {
+        await ledger.write("/other");
+        await ledger.write("/lock");
+      });
+      await eventually(() => expect(contenders("/other")).toHaveLength(2));
+      const closed = app.close();
+      work.open();
+      await Promise.all([running, closed, finishing().then(() => other.release())]);
+      expect(events).toEqual(["start /other", "end /other", "start /lock", "end /lock", ...closes]);
+    });
+
+    test("close() waits for a call that an earlier hook started and did not await", async () => {
+      const { app, ledger } = await open();
+      let flushed: Promise<void> | undefined;
+      Object.assign(ledger, { beforeApplicationShutdown: () => void (flushed = ledger.write()) });
+      work.open();
+      await app.close();
+      await flushed;
+      expect(events).toEqual(["start /lock", "end /lock", ...closes]);
+    });
+
+    test("close() stops waiting for a hanging method after shutdownTimeoutMs, and keeps the client open", async () => {
+      const { app, ledger } = await open({ shutdownTimeoutMs: 20 });
+      Object.assign(ledger, { onApplicationShutdown: () => ledger.under("/free", () => events.push("hook")) });
+      const running = ledger.write().catch((error: Error) => error.name);
+      await eventually(() => expect(events).toEqual(["start /lock"]));
+      await app.close();
+      expect([...events].sort()).toEqual([...closes, "hook", "start /lock"]);
+      expect(logged).toEqual([expect.stringContaining("still running: Ledger.under")]);
+      work.open();
+      expect(await running).toBe("LeaseLostError");
+    });
   });
 
   @Controller()

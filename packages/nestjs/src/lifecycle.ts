@@ -27,6 +27,7 @@ export class Lifecycle {
   #remainingMs: number;
   #firstHooks: object | undefined;
   #drained: Promise<void> | undefined;
+  #requestsEnded: Promise<void> | undefined;
   #closed: Promise<void> | undefined;
 
   constructor(client: Client, locks: LockRunner, shutdownTimeoutMs: number) {
@@ -79,12 +80,9 @@ export class Lifecycle {
         return this.#drained;
       },
       beforeApplicationShutdown: () => {
-        if (hooks !== this.#firstHooks) void this.#limitRequests();
+        if (hooks !== this.#firstHooks) this.#requestsEnded = this.#limitRequests();
       },
-      onApplicationShutdown: async () => {
-        this.#serverClosed.abort();
-        if (hooks !== this.#firstHooks) await this.#close();
-      },
+      onApplicationShutdown: () => (hooks === this.#firstHooks ? this.#finishLockedCalls() : this.#close()),
     };
     return hooks;
   }
@@ -113,14 +111,20 @@ export class Lifecycle {
     this.#locks.abandon();
   }
 
+  /** The application closes its database in `onApplicationShutdown()`, so running methods have to end before that. */
+  async #finishLockedCalls(): Promise<void> {
+    this.#serverClosed.abort();
+    await this.#requestsEnded;
+    await this.#spend(this.#locks.finish(this.#remainingMs, graceMs));
+  }
+
   #close(): Promise<void> {
     this.#closed ??= this.#closeClient();
     return this.#closed;
   }
 
   async #closeClient(): Promise<void> {
-    this.#locks.abortWaiting();
-    await this.#locks.calls.waitForAll(this.#remainingMs);
+    await this.#locks.finish(this.#remainingMs);
     const names = [...this.#running.names, ...this.#locks.calls.names].join(", ");
     if (names !== "") this.#client.logger.warn(`closing the client after shutdownTimeoutMs; still running: ${names}`);
     await this.#client.close();

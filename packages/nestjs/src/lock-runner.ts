@@ -35,6 +35,15 @@ interface Hold {
   isRunning: boolean;
 }
 
+/** A call that does not have its lock yet. */
+interface Waiter {
+  readonly controller: AbortController;
+  /** Whether a running method with `@WithLock()` made the call, with any path. */
+  readonly isNested: boolean;
+  readonly startedInShutdown: boolean;
+  timer?: ReturnType<typeof timers.setTimeout>;
+}
+
 /** The enclosing calls, the innermost last. */
 const holds = new AsyncLocalStorage<readonly Hold[]>();
 
@@ -58,10 +67,10 @@ export class LockRunner {
   readonly #createLock: LockFactory;
   readonly #logger: Pick<Logger, "warn">;
   readonly #warned = new WeakSet<LockedMethod>();
-  /** The calls that are waiting for their locks, each with its timer from `limitWaits()`. */
-  readonly #waiting = new Map<AbortController, ReturnType<typeof timers.setTimeout> | undefined>();
+  readonly #waiters = new Set<Waiter>();
   readonly #abandoned = new AbortController();
   #maxWaitMs: number | undefined;
+  #isFinishing = false;
 
   constructor(createLock: LockFactory, logger: Pick<Logger, "warn">) {
     this.#createLock = createLock;
@@ -78,12 +87,28 @@ export class LockRunner {
   /** From now on, rejects each call with AbortedError after it has waited this long for its lock. */
   limitWaits(maxWaitMs: number): void {
     this.#maxWaitMs = maxWaitMs;
-    for (const waiting of this.#waiting.keys()) this.#startWaiting(waiting);
+    for (const waiter of this.#waiters) abortAfter(waiter, maxWaitMs);
   }
 
   /** Rejects the calls that are waiting for their locks with AbortedError. */
   abortWaiting(): void {
-    for (const waiting of this.#waiting.keys()) waiting.abort(shuttingDown());
+    for (const waiter of this.#waiters) abortAfter(waiter, 0);
+  }
+
+  /**
+   * Waits up to `timeoutMs` for the running methods and their nested calls. Meanwhile it rejects other calls with
+   * AbortedError, because a timer could otherwise keep some method running until the timeout.
+   *
+   * @param graceMs how long a call that is already waiting may still wait, if a shutdown hook may have started it
+   */
+  async finish(timeoutMs: number, graceMs = 0): Promise<void> {
+    this.#isFinishing = true;
+    for (const waiter of this.#waiters) {
+      if (!waiter.isNested) abortAfter(waiter, waiter.startedInShutdown ? graceMs : 0);
+    }
+    await this.calls.waitForAll(timeoutMs);
+    this.abortWaiting();
+    this.#isFinishing = false;
   }
 
   /** Rejects all calls with AbortedError, even if their methods are still running. */
@@ -101,13 +126,13 @@ export class LockRunner {
     const lock = enclosing?.lock ?? this.#createLock(path, lockOptions);
     const turn = (enclosing?.nested ?? lock.turns)?.enqueue();
     const nested = new Turns();
-    const waiting = new AbortController();
-    const wait = { timeoutMs, signal: waiting.signal };
+    const waiter = this.#startWaiting(outer.some(({ runner }) => runner === this));
+    const wait = { timeoutMs, signal: waiter.controller.signal };
     // A nested call enters the lock before it waits for its turn, so the lock stays held if its caller returns
     // meanwhile.
     const callback = async (lease: Lease): Promise<unknown> => {
       if (turn !== undefined) await waitForTurn(turn, lease, path, wait);
-      this.#stopWaiting(waiting);
+      this.#stopWaiting(waiter);
       const hold: Hold = { runner: this, lock, lease, nested, isRunning: true };
       try {
         return await holds.run([...outer, hold], call);
@@ -115,11 +140,10 @@ export class LockRunner {
         hold.isRunning = false;
       }
     };
-    this.#startWaiting(waiting);
     try {
       return await lock.run(callback, wait);
     } finally {
-      this.#stopWaiting(waiting);
+      this.#stopWaiting(waiter);
       // Nested calls that outlive this call must not overlap its successor.
       turn?.end(nested.idle);
     }
@@ -133,16 +157,26 @@ export class LockRunner {
     );
   }
 
-  #startWaiting(waiting: AbortController): void {
-    const maxWaitMs = this.#maxWaitMs;
-    const expire = (): void => waiting.abort(shuttingDown());
-    this.#waiting.set(waiting, maxWaitMs === undefined ? undefined : timers.setTimeout(expire, clampDelay(maxWaitMs)));
+  #startWaiting(isNested: boolean): Waiter {
+    const maxWaitMs = this.#isFinishing && !isNested ? 0 : this.#maxWaitMs;
+    const waiter = { controller: new AbortController(), isNested, startedInShutdown: maxWaitMs !== undefined };
+    this.#waiters.add(waiter);
+    if (maxWaitMs !== undefined) abortAfter(waiter, maxWaitMs);
+    return waiter;
   }
 
-  #stopWaiting(waiting: AbortController): void {
-    timers.clearTimeout(this.#waiting.get(waiting));
-    this.#waiting.delete(waiting);
+  #stopWaiting(waiter: Waiter): void {
+    timers.clearTimeout(waiter.timer);
+    this.#waiters.delete(waiter);
   }
+}
+
+/** Replaces the waiter's earlier limit. A delay of 0 aborts it synchronously. */
+function abortAfter(waiter: Waiter, delayMs: number): void {
+  const abort = (): void => waiter.controller.abort(shuttingDown());
+  timers.clearTimeout(waiter.timer);
+  if (delayMs === 0) abort();
+  else waiter.timer = timers.setTimeout(abort, clampDelay(delayMs));
 }
 
 /** @throws LeaseLostError, TimeoutError, AbortedError */

@@ -29,8 +29,9 @@ const hooks = Symbol("Quorate hooks");
  * module.
  *
  * Methods with `@RunAsLeader()` and `@RunOnSchedule()` start after all `onApplicationBootstrap()` hooks. Shutdown
- * starts with `client.drain()`, before the `onModuleDestroy()` hooks. The client closes after the
- * `onApplicationShutdown()` hooks. The order of the application's imports does not affect this.
+ * starts with `client.drain()`, before the `onModuleDestroy()` hooks. Running methods with `@WithLock()` end
+ * before the `onApplicationShutdown()` hooks, and the client closes after those hooks. The order of the application's
+ * imports does not affect this.
  *
  * @example
  * ```ts
