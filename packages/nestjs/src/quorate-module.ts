@@ -8,19 +8,20 @@ import {
 import { ModulesContainer } from "@nestjs/core";
 import { Client, connect, InvalidArgumentError } from "@quorate/core";
 import { Mutex } from "@quorate/lock";
-import { countProviders, onCreationFailure, onEachInstance, pinHookOrder } from "./container.ts";
+import { countProviders, onCreationFailure, pinHookOrder } from "./container.ts";
 import { QuorateHealthIndicator } from "./health-indicator.ts";
 import { Lifecycle } from "./lifecycle.ts";
-import { localLocks } from "./local-locks.ts";
 import { LockRunner } from "./lock-runner.ts";
-import { defaultLogger, type QuorateModuleOptions, type ResolvedOptions, resolveOptions } from "./options.ts";
-import { attachRunner, lockRunner } from "./with-lock.ts";
+import { type QuorateModuleOptions, type ResolvedOptions, resolveOptions } from "./options.ts";
+import { isTesting, localRunnerOf, placeholderClient, testingMarker } from "./testing.ts";
+import { attachToAll, lockRunner } from "./with-lock.ts";
 
 const { ConfigurableModuleClass, MODULE_OPTIONS_TOKEN } = new ConfigurableModuleBuilder<QuorateModuleOptions>()
   .setClassMethodName("forRoot")
   .setFactoryMethodName("createQuorateOptions")
   .build();
 
+const optionsFactory = Symbol("Quorate options factory");
 const resolvedOptions = Symbol("Quorate options");
 const hooks = Symbol("Quorate hooks");
 
@@ -64,15 +65,15 @@ export class QuorateModule {
    * application, and their leases have no `transaction()`. Leader and scheduled methods do not start: call them
    * directly. It provides no `Client`.
    *
+   * It overrides `forRoot()` and `forRootAsync()` anywhere in the application, so a test can import the root module.
+   * Their options are then not read, and their `Client` is a placeholder whose methods throw UnsupportedError.
+   *
    * A testing module with `useMocker()` does not need this import if the mocker returns an object for every token.
    */
   static forTesting(): DynamicModule {
-    const locks: Provider = {
-      provide: lockRunner,
-      inject: [ModulesContainer],
-      useFactory: (modules: ModulesContainer) => attachToAll(modules, new LockRunner(localLocks(), defaultLogger())),
-    };
-    return { module: QuorateModule, global: true, providers: [locks], exports: [lockRunner] };
+    const marker: Provider = { provide: testingMarker, useValue: true };
+    const locks: Provider = { provide: lockRunner, inject: [ModulesContainer], useFactory: localRunnerOf };
+    return { module: QuorateModule, global: true, providers: [marker, locks], exports: [lockRunner] };
   }
 }
 
@@ -82,7 +83,7 @@ function quorateModule({ imports = [], providers: optionProviders = [] }: Dynami
     module: QuorateModule,
     global: true,
     imports: [...imports, { module: QuorateJobsModule, providers: [lastHooks] }],
-    providers: [...optionProviders, ...providers, firstHooks],
+    providers: [...optionProviders.flatMap(skipWhenTesting), ...providers, firstHooks],
     exports: [Client, QuorateHealthIndicator, lockRunner, Lifecycle],
   };
 }
@@ -96,18 +97,29 @@ export function InjectQuorate(): PropertyDecorator & ParameterDecorator {
 // oxlint-disable-next-line typescript/no-extraneous-class -- Nest identifies a module by its class.
 class QuorateJobsModule {}
 
-function attachToAll(modules: ModulesContainer, runner: LockRunner): LockRunner {
-  onEachInstance(modules, (instance) => attachRunner(instance, runner));
-  return runner;
+/** Under `forTesting()`, skips the application's options factory, which may need settings that a test lacks. */
+function skipWhenTesting(provider: Provider): Provider[] {
+  if (!("useFactory" in provider) || provider.provide !== MODULE_OPTIONS_TOKEN) return [provider];
+  return [
+    // Nest 10 identifies a module by a hash of its providers, so a closure would make all factories look the same.
+    { provide: optionsFactory, useValue: provider.useFactory },
+    {
+      provide: MODULE_OPTIONS_TOKEN,
+      inject: [ModulesContainer, optionsFactory, ...(provider.inject ?? [])],
+      useFactory: (modules: ModulesContainer, factory: (...args: unknown[]) => unknown, ...args: unknown[]) =>
+        isTesting(modules) ? undefined : factory(...args),
+    },
+  ];
 }
 
+/** Under `forTesting()`, the options and the `Lifecycle` are undefined. */
 const providers: Provider[] = [
   {
     provide: resolvedOptions,
     inject: [MODULE_OPTIONS_TOKEN, ModulesContainer],
     useFactory(options: QuorateModuleOptions, modules: ModulesContainer) {
       const count = countProviders(modules, resolvedOptions);
-      if (count === 1) return resolveOptions(options);
+      if (count === 1) return isTesting(modules) ? undefined : resolveOptions(options);
       const message = `QuorateModule must be configured once in an application, got ${count} calls of forRoot() or forRootAsync()`;
       throw new InvalidArgumentError(message, { op: "QuorateModule" });
     },
@@ -115,7 +127,9 @@ const providers: Provider[] = [
   {
     provide: Client,
     inject: [resolvedOptions, ModulesContainer],
-    useFactory({ servers, connectOptions }: ResolvedOptions, modules: ModulesContainer) {
+    useFactory(options: ResolvedOptions | undefined, modules: ModulesContainer) {
+      if (options === undefined) return placeholderClient();
+      const { servers, connectOptions } = options;
       const failed = new AbortController();
       onCreationFailure(modules, () => failed.abort());
       const signal = AbortSignal.any([failed.signal, connectOptions.signal ?? failed.signal]);
@@ -131,15 +145,18 @@ const providers: Provider[] = [
     provide: lockRunner,
     inject: [Client, ModulesContainer],
     useFactory: (client: Client, modules: ModulesContainer) =>
-      attachToAll(
-        modules,
-        new LockRunner((path, options) => new Mutex(client, path, { ...options, reentrant: true }), client.logger),
-      ),
+      isTesting(modules)
+        ? localRunnerOf(modules)
+        : attachToAll(
+            modules,
+            new LockRunner((path, options) => new Mutex(client, path, { ...options, reentrant: true }), client.logger),
+          ),
   },
   {
     provide: Lifecycle,
     inject: [Client, lockRunner, resolvedOptions, ModulesContainer],
-    useFactory(client: Client, locks: LockRunner, options: ResolvedOptions, modules: ModulesContainer) {
+    useFactory(client: Client, locks: LockRunner, options: ResolvedOptions | undefined, modules: ModulesContainer) {
+      if (options === undefined) return undefined;
       const lifecycle = new Lifecycle(client, locks, options.shutdownTimeoutMs);
       pinHookOrder(modules, QuorateModule, QuorateJobsModule);
       onCreationFailure(modules, () => lifecycle.abandon());
@@ -151,17 +168,19 @@ const providers: Provider[] = [
 const firstHooks: Provider = {
   provide: hooks,
   inject: [Lifecycle, ModulesContainer],
-  useFactory: (lifecycle: Lifecycle, modules: ModulesContainer) => ({
-    onModuleInit: () => lifecycle.discover(modules),
-    ...lifecycle.shutdownHooks(),
-  }),
+  useFactory: (lifecycle: Lifecycle | undefined, modules: ModulesContainer) =>
+    lifecycle && {
+      onModuleInit: () => lifecycle.discover(modules),
+      ...lifecycle.shutdownHooks(),
+    },
 };
 
 const lastHooks: Provider = {
   provide: hooks,
   inject: [Lifecycle],
-  useFactory: (lifecycle: Lifecycle) => ({
-    onApplicationBootstrap: () => lifecycle.start(),
-    ...lifecycle.shutdownHooks(),
-  }),
+  useFactory: (lifecycle: Lifecycle | undefined) =>
+    lifecycle && {
+      onApplicationBootstrap: () => lifecycle.start(),
+      ...lifecycle.shutdownHooks(),
+    },
 };

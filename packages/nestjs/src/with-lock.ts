@@ -1,7 +1,9 @@
 import { Inject } from "@nestjs/common";
+import type { ModulesContainer } from "@nestjs/core";
 import { InvalidArgumentError } from "@quorate/core";
 import { checkOptions, defineOptions, invalidArgument, type OptionNames, validatePath } from "@quorate/core/internal";
 import type { ExclusiveLockOptions } from "@quorate/lock";
+import { onEachInstance } from "./container.ts";
 import { localLocks } from "./local-locks.ts";
 import { type LockedMethod, LockRunner } from "./lock-runner.ts";
 import { eagerResult, instanceMethod, methodName } from "./method.ts";
@@ -99,6 +101,12 @@ export function WithLock(
 /** Serves an instance from `useFactory` or `useValue`, into which Nest injects no properties. */
 export function attachRunner(instance: object, runner: LockRunner): void {
   if (Reflect.hasMetadata(lockRunner, instance)) Reflect.set(instance, lockRunner, runner);
+}
+
+/** Attaches the runner to every present and future instance of the application, and returns it. */
+export function attachToAll(modules: ModulesContainer, runner: LockRunner): LockRunner {
+  onEachInstance(modules, (instance) => attachRunner(instance, runner));
+  return runner;
 }
 
 const runnersOfMocks = new WeakMap<object, LockRunner>();
