@@ -35,7 +35,10 @@ export function onEachInstance(modules: ModulesContainer, listener: (instance: o
       for (const host of wrapper.getStaticTransientInstances()) report(host?.instance);
     };
     reportExisting();
-    void wrapper.settlementSignal?.asPromise().then(reportExisting);
+    void wrapper.settlementSignal?.asPromise().then((error) => {
+      // In Nest 10, reading the instance of a provider that has failed overflows the stack.
+      if (error === undefined) reportExisting();
+    });
     if (!wrapper.isFactory) continue;
     // Nest has no hook for the instances that it creates for a request or for a consumer.
     const factory = wrapper.metatype as (...args: unknown[]) => unknown;
