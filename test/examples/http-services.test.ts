@@ -1,5 +1,12 @@
+import { once } from "node:events";
+import { Agent, type ServerResponse } from "node:http";
+import type { AddressInfo } from "node:net";
+import fastify from "fastify";
 import { expect, test } from "vitest";
 import { main } from "../../examples/http-services/src/main.ts";
+import { RunningService } from "../../examples/http-services/src/running-service.ts";
+import { requestOrder } from "../docs/service-samples.ts";
+import { eventually } from "../support/eventually.ts";
 import { ownChroot, printed } from "./support.ts";
 
 test("the http-services example balances requests across instances and survives the loss of one", async () => {
@@ -13,4 +20,25 @@ test("the http-services example balances requests across instances and survives 
 
   await client.sync("/", { quorum: true });
   for (const service of ["greetings", "frontend"]) expect(await client.children(`/services/${service}`)).toEqual([]);
+});
+
+test("a service of the http-services example stops if a request on a keep-alive connection is in flight when the drain ends", async () => {
+  const { servers } = await ownChroot();
+  const app = fastify();
+  app.get("/orders/1", (_, reply) => void reply.hijack());
+  const service = await RunningService.start(app, { name: "orders", servers, routes() {} });
+  const received = once(app.server, "request");
+  const response = requestOrder((app.server.address() as AddressInfo).port, new Agent({ keepAlive: true }));
+  const [, pending] = (await received) as [unknown, ServerResponse];
+
+  let isStopped = false;
+  const stopped = service[Symbol.asyncDispose]().finally(() => {
+    isStopped = true;
+  });
+  await eventually(() => !app.server.listening);
+  pending.end();
+
+  expect(await response).toMatchObject({ statusCode: 200 });
+  await eventually(() => isStopped);
+  await stopped;
 });

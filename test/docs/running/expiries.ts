@@ -178,6 +178,7 @@ export const expiries: Readonly<Record<string, Expiry>> = {
   },
   "docs/operating/frameworks.md#nestjs": serves("orders"),
   "docs/operating/frameworks.md#fastify": serves("orders"),
+  "docs/operating/frameworks.md#express": serves("orders"),
   "docs/getting-started.md#when-the-connection-breaks": {
     ready: (_, running) => running.waitForOutput("connected"),
     continues: (_, running) => running.waitForOutput(/^connected\n[^]*^connected\n/m),

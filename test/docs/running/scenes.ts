@@ -145,6 +145,7 @@ export const scenes: Readonly<Record<string, Scene>> = {
     shows: /^(?=[^]*^\{"level":40,.*registering 127\.0\.0\.1)(?=[^]*^serving at port \d+$)/m,
     meanwhile: leaveUnderLoad,
   },
+  "docs/operating/frameworks.md#express": { shows: /^serving at port \d+\n$/, meanwhile: leaveUnderLoad },
   "docs/getting-started.md#connect": { shows: /^connected \d+n\n$/ },
   "docs/getting-started.md#when-the-connection-breaks": {
     shows: /^connected\nsuspended\n(connecting\n)?connected\n/,

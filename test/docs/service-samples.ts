@@ -1,0 +1,50 @@
+import { readFile, writeFile } from "node:fs/promises";
+import { type Agent, get, type IncomingMessage } from "node:http";
+import { RunningProcess } from "../support/running-process.ts";
+import { CompiledBlocks } from "./compile.ts";
+import { codeBlock } from "./documents.ts";
+
+const blocks = {
+  service: codeBlock("docs/operating/service.md#a-whole-service"),
+  NestJS: codeBlock("docs/operating/frameworks.md#nestjs"),
+  Fastify: codeBlock("docs/operating/frameworks.md#fastify"),
+  Express: codeBlock("docs/operating/frameworks.md#express"),
+};
+
+export type SampleName = keyof typeof blocks;
+
+/** The manual's HTTP services, compiled. Disposing of this object deletes the files. */
+export class ServiceSamples implements Disposable {
+  readonly #compiled = new CompiledBlocks(Object.values(blocks));
+  #started = 0;
+
+  /** Starts a sample with another connect string. `adapt` changes its JavaScript. */
+  async start(name: SampleName, servers: string, adapt = (code: string) => code): Promise<RunningProcess> {
+    const compiled = this.#compiled.fileOf(blocks[name]);
+    const file = compiled.replace(/\.js$/, `-${this.#started++}.js`);
+    const code = await readFile(compiled, "utf8");
+    await writeFile(file, adapt(code.replace("zk1:2181,zk2:2181,zk3:2181", servers)));
+    return new RunningProcess(process.execPath, [file], { env: { PORT: "0" } });
+  }
+
+  [Symbol.dispose](): void {
+    this.#compiled[Symbol.dispose]();
+  }
+}
+
+/** Waits until the sample is listening and registered, and returns its port. */
+export async function portOf(sample: RunningProcess): Promise<number> {
+  const line = /serving at port (\d+)\n/;
+  await sample.waitForOutput(line);
+  return Number(line.exec(sample.stdout)?.[1]);
+}
+
+/** Requests an order, and resolves at the end of the response. */
+export function requestOrder(port: number, agent: Agent, order = 1): Promise<IncomingMessage> {
+  return new Promise((resolve, reject) => {
+    get({ host: "127.0.0.1", port, path: `/orders/${order}`, agent }, (response) => {
+      response.resume().on("error", reject);
+      response.on("end", () => resolve(response));
+    }).on("error", reject);
+  });
+}
