@@ -1,7 +1,8 @@
+import { Console } from "node:console";
 import { Writable } from "node:stream";
 import { format } from "node:util";
 import { ConsoleLogger, Logger as NestLogger } from "@nestjs/common";
-import { type ConnectOptions, connect } from "@quorate/core";
+import { type ConnectOptions, connect, type Logger } from "@quorate/core";
 import { EmbeddedServer } from "@quorate/testing";
 import { fastify } from "fastify";
 import { pino } from "pino";
@@ -32,6 +33,7 @@ const loggers: Readonly<Record<string, (stream: Writable) => ConnectOptions["log
     onStdio(stream);
     return new ConsoleLogger();
   },
+  "a Console": (stream) => new Console(stream),
   console: (stream) => {
     for (const level of ["debug", "info", "warn", "error"] as const) {
       vi.spyOn(console, level).mockImplementation((...args: unknown[]) => void stream.write(format(...args)));
@@ -40,29 +42,54 @@ const loggers: Readonly<Record<string, (stream: Writable) => ConnectOptions["log
   },
 };
 
-it.each(Object.entries(loggers))("%s logs an error's message, stack and cause, and the details", async (_, create) => {
-  let output = "";
-  const stream = new Writable({
-    write(chunk, _encoding, done) {
-      output += String(chunk);
-      done();
-    },
-  });
-  await using server = await EmbeddedServer.start();
-  await using client = await connect([server.connectString], { logger: create(stream) });
-  expect(output).toContain("3.7 or newer");
-  const errors = [
-    new Error("card declined", { cause: new Error("bank away") }),
-    Object.freeze(new Error("card declined", { cause: "bank away" })),
-  ];
-  for (const level of ["warn", "error"] as const) {
-    for (const error of errors) {
-      output = "";
-      client.logger[level]("job /a%c3%d0 failed", { error, token: 2n ** 60n + 1n });
-      await expect.poll(() => output).toContain("job /a%c3%d0 failed");
-      for (const part of ["card declined", "bank away", "loggers.test.ts", "1152921504606846977"]) {
-        expect(output).toContain(part);
+it.each(Object.entries(loggers))(
+  "%s logs an error's message, stack and cause, and the details",
+  async (name, create) => {
+    let output = "";
+    const stream = new Writable({
+      write(chunk, _encoding, done) {
+        output += String(chunk);
+        done();
+      },
+    });
+    await using server = await EmbeddedServer.start();
+    await using client = await connect([server.connectString], { logger: create(stream) });
+    expect(output).toContain("3.7 or newer");
+    const errors = [
+      new Error("card declined", { cause: new Error("bank away") }),
+      Object.freeze(new Error("card declined", { cause: "bank away" })),
+    ];
+    for (const level of ["warn", "error"] as const) {
+      for (const error of errors) {
+        output = "";
+        client.logger[level]("job /a%c3%d0 failed", { error, token: 2n ** 60n + 1n });
+        await expect.poll(() => output).toContain("job /a%c3%d0 failed");
+        for (const part of ["card declined", "bank away", "loggers.test.ts", "1152921504606846977"]) {
+          expect(output).toContain(part);
+        }
+        // Only Nest's loggers, which get no details, have the reason in the message.
+        expect(output.includes("failed: card declined")).toBe(name.startsWith("Nest"));
       }
     }
-  }
+  },
+);
+
+type Forward = (log: (...args: unknown[]) => void, message: string, details?: object) => void;
+
+it.each<[string, Forward]>([
+  ["in the same order, as nestjs-pino's PinoLogger does", (log, ...args) => log(...args)],
+  ["after a context", (log, ...args) => log({ context: "App" }, ...args)],
+  ["in pino's order", (log, message, details) => log(details, message)],
+  ["without the details", (log, message) => log(message)],
+])("a wrapper that passes its arguments to pino %s logs why a job failed", async (_, forward) => {
+  let line = "";
+  const inner = pino({}, { write: (text) => (line = text) });
+  const log: Logger["warn"] = (...args) => forward(inner.warn.bind(inner) as Parameters<Forward>[0], ...args);
+  await using server = await EmbeddedServer.start();
+  await using client = await connect(server.connectString, {
+    logger: { debug() {}, info() {}, warn: log, error: log },
+  });
+  const cause = { status: 503, headers: { Authorization: "secret" } };
+  client.logger.error("job failed", { error: new Error("10%off declined", { cause }) });
+  expect((JSON.parse(line) as { msg: string }).msg).toMatch(/^job failed: 10%+off declined: \{"status":503\}$/);
 });

@@ -109,5 +109,5 @@ test("a random source that throws is logged, and systemRandom is used instead", 
   await vi.waitUntil(() => client.state === "connected" && client.session.id !== before, 45_000);
   const lease = await new Mutex(client, `/random-${systemRandom.uuid()}`).acquire();
   await lease.release();
-  expect(error).toHaveBeenCalledWith("random.uuid() failed", { error: failure });
+  expect(error).toHaveBeenCalledWith("random.uuid() failed: from a callback", { error: failure });
 });

@@ -121,6 +121,6 @@ describe("the delete of a persistent entry", () => {
       ensemble.kill(1);
       await remove();
       await client.close();
-      expect(logger.errors).toEqual(["failed to delete /services/orders/a"]);
+      expect(logger.errors).toEqual(["failed to delete /services/orders/a: the client was closed (CLOSED)"]);
     }));
 });

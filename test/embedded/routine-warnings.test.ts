@@ -4,7 +4,7 @@ import { simulate } from "@quorate/testing/simulation";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { defaultLogger } from "../../packages/core/src/diagnostics/default-logger.ts";
 
-test("the default logger omits a short disconnect, and reports an outage", async () => {
+test("the default logger omits a short disconnect, and reports an outage and its end", async () => {
   const key = Symbol.for("@quorate/default-logger");
   const before = defaultLogger();
   const warn = vi.fn<(message: string) => void>();
@@ -22,5 +22,8 @@ test("the default logger omits a short disconnect, and reports an outage", async
     expect(warn).not.toHaveBeenCalled();
     await sleep(5_000);
     expect(warn).toHaveBeenCalledWith(expect.stringContaining("failed to connect to"), expect.anything());
+    for (const member of members) member.start();
+    await sleep(10_000);
+    expect(warn).toHaveBeenLastCalledWith(expect.stringMatching(/^connected to .* failed attempts$/));
   });
 });

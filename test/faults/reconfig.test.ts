@@ -167,7 +167,7 @@ test("followEnsemble ignores members whose addresses the client cannot use", asy
   await admin.reconfig({ members: [...servers.keys()].map(asParticipant) });
   const unusable: string[] = [];
   const debug = (message: string): void => {
-    if (message.endsWith("is not reachable from this client")) unusable.push(message);
+    if (message.includes("is not reachable from this client")) unusable.push(message);
   };
   const logger = { debug, info() {}, warn() {}, error() {} };
   const options = { followEnsemble: true, sessionTimeoutMs: 4_000, connectTimeoutMs: 10_000, logger };

@@ -117,7 +117,7 @@ describe.skipIf(!hasKerberos())("Kerberos, with a real KDC and three servers tha
     // GSSAPI accepts a ticket during the second in which it expires.
     await eventually(() => {
       cutConnections();
-      expect(logged.join("\n")).toMatch(/authentication failed .*expired/);
+      expect(logged.join("\n")).toMatch(/authentication failed: .*expired/);
       return true;
     });
     await realm.kinit("ann", environment);
@@ -182,7 +182,7 @@ describe.skipIf(!hasKerberos())("Kerberos, with a real KDC and three servers tha
     await using down = await refusingPort();
     await useEnvironment({ keytab: "ann", kdcPort: down.port });
     const connecting = open({ principal: "ann" });
-    await logEntry(/authentication failed .*Cannot contact any KDC/);
+    await logEntry(/authentication failed: .*Cannot contact any KDC/);
     await useEnvironment({ keytab: "ann" });
     await using client = await connecting;
     expect(await client.whoAmI()).toContainEqual({ authScheme: "sasl", user: "ann@QUORATE.TEST" });

@@ -153,7 +153,8 @@ test.each([
   ["a string", "a string"],
   [undefined, "undefined"],
   [new TypeError(), "TypeError"],
-  [Object.create(null), "{}"],
+  [Object.create(null), "Object without a message"],
+  [new Error("a", { cause: { status: 503, headers: { Authorization: "Bearer secret" } } }), 'a: {"status":503}'],
 ])("history() describes the thrown value %o", async (thrown, error) => {
   await schedule.trigger();
   await runTriggers(() => Promise.reject(thrown));

@@ -331,7 +331,7 @@ describe("an open ConfigWatcher", () => {
       await other.set(path, JSON.stringify({ port }));
       await eventually(() => received.at(-1) === port);
     }
-    const failed = { message: 'a listener of "change" failed', error: new Error("from a callback") };
+    const failed = { message: 'a listener of "change" failed: from a callback', error: new Error("from a callback") };
     await eventually(() => errors.length === 2);
     expect(errors).toEqual([failed, failed]);
   });

@@ -14,8 +14,8 @@ import { AclPoller } from "../cache/acl-poller.ts";
 import { cacheReader } from "../cache/cache-reader.ts";
 import { type CacheMode, type CacheOptions, type CacheTypes, openCache } from "../cache/znode-cache.ts";
 import { inBackground } from "../diagnostics/callers.ts";
-import { routine } from "../diagnostics/default-logger.ts";
 import type { Logger } from "../diagnostics/logger.ts";
+import { OutageLog } from "../diagnostics/outage-log.ts";
 import { traceState } from "../diagnostics/tracing.ts";
 import type { DriverOptions, ServerVersion } from "../driver/driver.ts";
 import {
@@ -50,8 +50,6 @@ const closeOptions: OptionNames<{ readonly timeoutMs?: number | undefined }> = d
 
 /** A session that ends sooner than this after the client began to open it is short-lived. */
 const shortSessionMs = 2_000;
-/** Failed attempts are routine for this long after a disconnect: a server restarts, or the ensemble elects a leader. */
-const outageMs = 2_000;
 /** The number of consecutive short-lived sessions that the client replaces without backoff. */
 const shortSessionsWithoutBackoff = 5;
 const sessionBackoff = { initialMs: 100, maxMs: 5_000, jitter: 0.5 };
@@ -95,7 +93,8 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
   #session: Session | undefined;
   #sessionOpenedAt = 0;
   #shortSessions = 0;
-  #disconnectedAt = timers.performance.now();
+  /** Undefined while the client is connected. */
+  #outage: OutageLog | undefined;
   #reopenTimer: NodeJS.Timeout | undefined;
   #settleClosed: (reason: Error | undefined) => void = () => {};
 
@@ -103,6 +102,7 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
   constructor(target: ConnectString, options: ResolvedOptions) {
     super();
     this.#options = options;
+    this.#outage = new OutageLog(options.logger);
     this.#servers = new Servers(target);
     this.#credentials = options.credentials;
     this.#chroot = chroot(target.chroot);
@@ -412,7 +412,7 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
       options.sessionMarginMs,
       this.#watches,
       {
-        connected: () => this.#connected(core),
+        connected: ({ server }) => this.#connected(core, formatServer(server)),
         suspended: () => {
           this.#gate.close();
           this.#watches.suspended();
@@ -447,18 +447,22 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
 
   #recordFailedAttempt(server: string, cause: Error): void {
     this.#attempts.set(server, { server, cause });
-    const isOutage = timers.performance.now() - this.#disconnectedAt >= outageMs;
-    (isOutage ? this.logger : routine(this.logger)).warn(`failed to connect to ${server}`, { cause });
+    // Only a lookup of SRV records can fail while the client is connected, once a minute.
+    if (this.#outage === undefined) this.logger.warn(`failed to refresh ${server}`, { cause });
+    else this.#outage.attemptFailed({ server, cause }, this.#attempts.values());
   }
 
-  #connected(core: SessionCore): void {
+  #connected(core: SessionCore, server: string): void {
     this.#attempts.clear();
     if (core.signal !== this.#session?.signal) {
       this.#session = new Session(core, { ...this.#executorOptions(), acl: this.#options.acl });
     }
     this.#watches.connected(core);
     this.#gate.open();
+    const outage = this.#outage;
+    this.#outage = undefined;
     this.#transition("connected");
+    outage?.connected(server);
   }
 
   #ended(reason: Error, fatal: boolean): void {
@@ -487,7 +491,7 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
 
   #transition(event: ConnectionEvent): void {
     const before = this.#state.value;
-    if (event !== "connected" && this.#attempts.size === 0) this.#disconnectedAt = timers.performance.now();
+    if (event !== "connected") this.#outage ??= new OutageLog(this.logger);
     const after = nextState(before, event);
     if (after === before) return;
     this.#state.set(after);

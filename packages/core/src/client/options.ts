@@ -111,8 +111,11 @@ export interface ConnectOptions {
    * - pino gets the details as fields, with the error as `err` and bigints as strings.
    * - winston gets the details as fields, with an error's `message`, `stack` and `cause`, and bigints as strings.
    * - A logger of NestJS gets one string with the message, the details and the stack traces.
-   * - `console` and any other `Logger` get `(message, details)`. An error is in `details.error`, `details.cause` or
-   *   `details.reason`.
+   * - `console` gets `(message, details)`. An error is in `details.error`, `details.cause` or `details.reason`.
+   * - Any other `Logger` gets the same, and the message ends with the error's message and causes. A logger that ignores
+   *   `details`, such as a wrapper of pino, therefore still says what went wrong.
+   *
+   * An outage logs a warning at its start, each minute, and at its end. Each connection attempt goes to `debug`.
    *
    * By default, errors and the warnings that need a person go to stderr; routine events, such as a reconnect within two
    * seconds, print nothing. Each message is one line, with control characters escaped, followed by indented stack

@@ -1,6 +1,6 @@
 import { inspect } from "node:util";
 import { describeError } from "../errors/describe-error.ts";
-import { isError } from "../runtime/realm.ts";
+import { isError, isPlainObject } from "../runtime/realm.ts";
 
 const maxPartLength = 2_000;
 const maxCauses = 4;
@@ -23,13 +23,21 @@ export function splitDetails(details: object = {}): SplitDetails {
   return { key, error, others };
 }
 
+/** The error of a log call and its causes, to follow the message. Empty if the message already has that text. */
+export function formatReason(message: string, details: object | undefined): string {
+  const { key, error } = splitDetails(details);
+  if (key === undefined) return "";
+  const reason = describeError(error, maxPartLength);
+  return message === reason || message.endsWith(`: ${reason}`) ? "" : escapeControls(`: ${reason}`);
+}
+
 /** The message, the error with its causes, and the other details, in one line of bounded length. */
 export function formatLine(message: string, details: object | undefined): string {
-  const { key, error, others } = splitDetails(details);
-  const reason = key === undefined ? "" : `: ${describeError(error, maxPartLength)}`;
+  const { others } = splitDetails(details);
   const rest =
     Object.keys(others).length === 0 ? "" : ` ${inspect(others, { breakLength: Infinity, compact: true, depth: 4 })}`;
-  return escapeControls(message.slice(0, maxPartLength) + reason + rest.slice(0, maxPartLength));
+  const start = message.slice(0, maxPartLength);
+  return escapeControls(start + formatReason(start, details) + rest.slice(0, maxPartLength));
 }
 
 /** The stack traces of the error and its causes. Each line is indented and follows a line break. */
@@ -66,6 +74,8 @@ export function toLogValue(value: unknown, depth = 0): unknown {
   if (Array.isArray(value)) return value.slice(0, 100).map((member) => toLogValue(member, depth + 1));
   if (!isError(value) && "toJSON" in value) return value;
   const entries = Object.entries(isError(value) ? fieldsOf(value) : value).filter(([, field]) => field !== undefined);
+  // The fields of some classes, such as the `Response` of fetch(), are getters.
+  if (entries.length === 0 && !isPlainObject(value)) return describeError(value, maxPartLength);
   return Object.fromEntries(entries.map(([key, field]) => [key, toLogValue(field, depth + 1)]));
 }
 

@@ -1,7 +1,8 @@
+import { Console } from "node:console";
 import { invalidArgument } from "../arguments/ranges.ts";
 import { isError } from "../runtime/realm.ts";
 import { defaultLogger, processLogger } from "./default-logger.ts";
-import { formatLine, formatStacks, splitDetails, toLogValue } from "./log-format.ts";
+import { formatLine, formatReason, formatStacks, splitDetails, toLogValue } from "./log-format.ts";
 import { type Logger, safeLogger, silentLogger } from "./logger.ts";
 
 /** A logger of NestJS, such as `Logger` or `ConsoleLogger`. It has `log()` instead of `info()`. */
@@ -15,6 +16,8 @@ export interface NestStyleLogger {
 type Level = keyof Logger;
 type Methods = Readonly<Record<string, ((...args: unknown[]) => unknown) | undefined>>;
 
+const adapted = new WeakSet<object>();
+
 /**
  * Resolves the `logger` option. The result never throws.
  *
@@ -24,7 +27,7 @@ export function resolveLogger(option: Logger | NestStyleLogger | false | undefin
   if (option === undefined) return defaultLogger();
   if (option === false) return silentLogger;
   // A client that is given another client's logger prints the same messages.
-  if (option === processLogger()) return option;
+  if (option === processLogger() || adapted.has(option)) return option as Logger;
   const logger = Object(option) as Methods;
   const has = (method: string): boolean => typeof logger[method] === "function";
   const isNest = has("log") && !has("info");
@@ -35,8 +38,8 @@ export function resolveLogger(option: Logger | NestStyleLogger | false | undefin
   if (isNest) return adapt(logger, nestArguments, "log");
   if (Symbol.for("pino.serializers") in logger) return adapt(logger, pinoArguments);
   if ("transports" in logger && has("add") && has("log")) return adapt(logger, winstonArguments);
-  if (option === console) return adapt(logger, consoleArguments);
-  return safeLogger(option as Logger);
+  if (option === console || option instanceof Console) return adapt(logger, consoleArguments);
+  return adapt(logger, genericArguments);
 }
 
 function adapt(logger: Methods, toArguments: (message: string, details?: object) => unknown[], info = "info"): Logger {
@@ -44,7 +47,18 @@ function adapt(logger: Methods, toArguments: (message: string, details?: object)
     (method: string): Logger[Level] =>
     (message, details) =>
       logger[method]?.(...toArguments(message, details));
-  return safeLogger({ debug: call("debug"), info: call(info), warn: call("warn"), error: call("error") });
+  const result = safeLogger({ debug: call("debug"), info: call(info), warn: call("warn"), error: call("error") });
+  adapted.add(result);
+  return result;
+}
+
+/**
+ * An unknown logger may lose the error: a wrapper of pino drops a second argument, or writes `{ error }` as `{}`. The
+ * message therefore ends with the reason, in which a placeholder such as `%o` must not consume the details.
+ */
+function genericArguments(message: string, details?: object): unknown[] {
+  if (details === undefined) return [message];
+  return [message + formatReason(message, details).replace(/%(?=[%cdfijoOs])/g, "%%"), details];
 }
 
 /** Nest treats a further argument as a context, a stack or another message, depending on its shape. */

@@ -2,7 +2,10 @@ import { isPromise } from "../async/promises.ts";
 import { noop } from "../runtime/noop.ts";
 import { type RandomSource, systemRandom } from "../runtime/random.ts";
 
-/** Receives the SDK's log messages. They never contain secrets or a znode's data. */
+/**
+ * Receives the SDK's log messages. The SDK puts no secrets and no znode data into them. A value that the application's
+ * own code throws is passed in `details` as it is, with all its fields, so the logger must redact any secrets in it.
+ */
 export interface Logger {
   debug(message: string, details?: object): void;
   info(message: string, details?: object): void;

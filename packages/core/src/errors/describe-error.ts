@@ -6,9 +6,15 @@ const maxMembers = 10;
 const maxDepth = 4;
 /** Causes and members are omitted rather than shortened to less than this. */
 const minPartLength = 40;
+/**
+ * Descriptions are stored where every client can read them. Any other field, `toString()` or `toJSON()` may reveal a
+ * secret: an HTTP response object has the headers of its request.
+ */
+const knownFields = ["name", "message", "code", "status", "statusCode", "statusText", "statusMessage"];
 
 /**
  * Describes any thrown value in at most `maxLength` UTF-16 code units, as `message (code) [member; member]: cause`.
+ * An object without a message is described by its `knownFields` alone.
  * A long description is shortened in each of its parts, so that it keeps the root cause. Never throws.
  */
 export function describeError(error: unknown, maxLength: number): string {
@@ -79,43 +85,37 @@ function describeLink(value: unknown, maxLength: number, traversal: Traversal, d
 }
 
 function summaryOf(value: unknown, maxLength: number): string {
+  if (Object(value) !== value) return String(value);
   const message = read(value, "message");
   if (typeof message === "string" && message !== "") return message;
   const summary = attempt(() => {
-    if (typeof value !== "object" || value === null) return String(value);
-    if (isError(value)) return message ? toJson(message, maxLength) : String(value.name as unknown);
-    const text =
-      Array.isArray(value) || ArrayBuffer.isView(value) ? undefined : attempt(() => String(value as unknown));
-    return text === undefined || text === "[object Object]" ? toJson(value, maxLength) : text;
+    const name = read(value, "name");
+    if (isError(value) && typeof name === "string") return knownFieldsOf(message, maxLength) ?? name;
+    const type = read(read(value, "constructor"), "name");
+    return knownFieldsOf(value, maxLength) ?? `${typeof type === "string" ? type : "Object"} without a message`;
   });
   return summary ?? "a value that cannot be converted to a string";
 }
 
-/** The members of an `AggregateError` or a `SuppressedError`: one more than `maxMembers` at most. */
-function membersOf(value: unknown): unknown[] {
-  if (read(value, "name") === "SuppressedError") return [read(value, "error"), read(value, "suppressed")];
-  const errors = read(value, "errors");
-  const count = attempt(() => (Array.isArray(errors) ? Math.min(errors.length, maxMembers + 1) : 0)) ?? 0;
-  return Array.from({ length: count }, (_, index) => read(errors, index));
+/** The known fields that are strings or numbers, as JSON. Undefined if there is none. */
+function knownFieldsOf(value: unknown, maxLength: number): string | undefined {
+  const entries = knownFields.flatMap((key): [string, string | number][] => {
+    const field = read(value, key);
+    if (typeof field === "number") return [[key, field]];
+    return typeof field === "string" && field !== "" ? [[key, field.slice(0, Math.max(0, maxLength))]] : [];
+  });
+  return entries.length === 0 ? undefined : JSON.stringify(Object.fromEntries(entries));
 }
 
-/** Like `JSON.stringify()`, but accepts any value and stops soon after `maxLength`. */
-function toJson(value: unknown, maxLength: number, ancestors: readonly unknown[] = []): string {
-  if (typeof value === "string") return JSON.stringify(value.slice(0, Math.max(0, maxLength)));
-  if (typeof value === "function") return "function";
-  if (typeof value !== "object" || value === null) return String(value);
-  if (ArrayBuffer.isView(value)) return `${value.byteLength} bytes`;
-  if (ancestors.includes(value) || ancestors.length > maxDepth) return "…";
-  const converted = isError(value) ? read(value, "message") : attempt(() => (value as { toJSON(): unknown }).toJSON());
-  if (converted !== undefined) return toJson(converted, maxLength, [...ancestors, value]);
-  const isArray = Array.isArray(value);
-  let text = "";
-  for (const key of isArray ? value.keys() : Object.keys(value)) {
-    if (text.length > maxLength) break;
-    text += `${text === "" ? "" : ","}${isArray ? "" : `${toJson(key, maxLength)}:`}`;
-    text += attempt(() => toJson(read(value, key), maxLength - text.length, [...ancestors, value])) ?? "…";
-  }
-  return isArray ? `[${text}]` : `{${text}}`;
+/** The errors in an `AggregateError`, a `SuppressedError` or an array: one more than `maxMembers` at most. */
+function membersOf(value: unknown): unknown[] {
+  if (read(value, "name") === "SuppressedError") return [read(value, "error"), read(value, "suppressed")];
+  const isArray = attempt(() => Array.isArray(value)) === true;
+  const errors = isArray ? value : read(value, "errors");
+  const count = attempt(() => (Array.isArray(errors) ? Math.min(errors.length, maxMembers + 1) : 0)) ?? 0;
+  const members = Array.from({ length: count }, (_, index) => read(errors, index));
+  // The strings of a bare array need not be messages: they may be raw headers.
+  return isArray ? members.filter((member) => Object(member) === member) : members;
 }
 
 /** Short parts stay whole, and long parts share the remaining length equally. */

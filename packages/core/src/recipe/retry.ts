@@ -14,6 +14,7 @@ import { attempted } from "../async/promises.ts";
 import type { Client } from "../client/client.ts";
 import { isPermanentError, isTransientAcrossSessions, isTransientError } from "../errors/classify.ts";
 import { ConnectionLossError, SessionExpiredError, UnsupportedError } from "../errors/client-errors.ts";
+import { isServerUnavailable } from "../errors/outcome.ts";
 import { ServerError } from "../errors/server-errors.ts";
 import { coreOf, type Session } from "../session/session.ts";
 import { timers } from "../time/timers.ts";
@@ -135,7 +136,8 @@ export interface RetryTransientOptions {
 export const transientRetryDelayMs = 500;
 
 /**
- * Calls `attempt` until it succeeds. After a transient error it logs a warning and waits 500 ms.
+ * Calls `attempt` until it succeeds. After a transient error it logs a warning and waits 500 ms. If no server was
+ * available, it logs at `debug` instead, because the client reports the outage.
  *
  * @throws a permanent error, such as NoAuthError; the attempt's error after the session has ended or the signal has
  *   aborted
@@ -148,7 +150,7 @@ export async function retryTransient<T>(attempt: () => Promise<T>, options: Retr
     } catch (error) {
       const isStopped = signal?.aborted === true || session?.signal.aborted === true;
       if (isStopped || isPermanentError(error) || shouldRetry?.(error) === false) throw error;
-      client.logger.warn(`failed to ${action}; retrying`, { error });
+      client.logger[isServerUnavailable(error) ? "debug" : "warn"](`failed to ${action}; retrying`, { error });
       await pause(transientRetryDelayMs, signal, session?.signal);
     }
   }

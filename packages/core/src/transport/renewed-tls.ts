@@ -1,6 +1,8 @@
 import { X509Certificate } from "node:crypto";
 import type { Logger } from "../diagnostics/logger.ts";
+import { warnPerAttempt } from "../diagnostics/outage-log.ts";
 import type { CurrentTls, RenewableTlsOptions, TlsOptions } from "../driver/tls-options.ts";
+import { describeError } from "../errors/describe-error.ts";
 import { isError } from "../runtime/realm.ts";
 import { netTransport } from "./net-transport.ts";
 
@@ -17,8 +19,10 @@ export function renewedTls(read: () => TlsOptions, logger: Logger): RenewableTls
       lastValid = validated(read());
       return { options: lastValid };
     } catch (error) {
-      const refused = isError(error) ? error : new Error(String(error));
-      logger.warn("the new TLS options are invalid; continuing with the last valid ones", { cause: refused });
+      const refused = isError(error) ? error : new Error(describeError(error, 1_000));
+      warnPerAttempt(logger, "the new TLS options are invalid; continuing with the last valid ones", {
+        cause: refused,
+      });
       return { options: lastValid, refused };
     }
   };

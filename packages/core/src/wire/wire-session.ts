@@ -78,7 +78,7 @@ export class WireSession implements DriverSession {
         this.#session = session;
       },
       found: (server, connection, serverInfo) => this.#established(server, connection, serverInfo),
-      failed: (server, cause) => this.#attemptFailed(server, cause),
+      failed: (server, cause) => this.#events.send("attemptFailed", { server, cause }),
       sessionFailed: (failure) => (failure.kind === "expired" ? this.#expired() : this.#authFailed(failure.cause)),
       broken: (connection, cause) => this.#broken(connection, cause),
     });
@@ -238,11 +238,6 @@ export class WireSession implements DriverSession {
     if (!("connection" in state) || state.connection !== connection) return;
     if (state.name === "connected") this.#lost(cause);
     else state.broken();
-  }
-
-  #attemptFailed(server: ServerAddress, cause: Error): void {
-    this.#options.logger.info("attempt failed", { server: serverName(server), cause: cause.message });
-    this.#events.send("attemptFailed", { server, cause });
   }
 
   #lost(cause: Error, preferred?: Candidate): void {

@@ -29,6 +29,12 @@ it("the default logger prints an error's message, stack, cause and details", () 
   ]);
 });
 
+it("the default logger prints only the known fields of a thrown object", () => {
+  const { logger, written } = recorded();
+  logger.error("job failed", { error: { status: 503, headers: { Authorization: "secret" } } });
+  expect(written).toEqual(['quorate error: job failed: {"status":503}\n']);
+});
+
 it("the default logger escapes line breaks and terminal controls in user text", () => {
   const { logger, written } = recorded();
   const forged = "x\nquorate error: forged\r\u001b[2J\u2028\n    at forged";
@@ -54,12 +60,13 @@ it("the default logger limits similar messages and each level, and counts the re
   ]);
 });
 
-it("an application's own logger receives each call unchanged", () => {
+it("an application's own logger receives the details unchanged, and the reason once in the message", () => {
   const own = { debug: vi.fn(), info: vi.fn(), warn: vi.fn(), error: vi.fn(), log: vi.fn() };
   const details = { error: new Error("failed"), token: 1n };
-  resolveLogger(own).warn("100%d", details);
+  resolveLogger(resolveLogger(own)).warn("100%d", details);
+  resolveLogger(own).warn("failed", details);
   resolveLogger(own).warn("alone");
-  expect(own.warn.mock.calls).toStrictEqual([["100%d", details], ["alone"]]);
+  expect(own.warn.mock.calls).toStrictEqual([["100%d: failed", details], ["failed", details], ["alone"]]);
 });
 
 it.each([null, true, "console", {}])("the logger option rejects %j", (logger) => {

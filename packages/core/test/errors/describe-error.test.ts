@@ -29,7 +29,10 @@ describe("describeError()", () => {
     ["undefined", () => undefined, "undefined"],
     ["a symbol", () => Symbol("odd"), "Symbol(odd)"],
     ["a code", () => ({ code: "23505", message: "duplicate key" }), "duplicate key (23505)"],
-    ["an object", () => circular({ status: 429, ids: [1n, "a"] }, "self"), '{"status":429,"ids":[1,"a"],"self":…}'],
+    ["an object", () => circular({ status: 429, ids: [1n, "a"] }, "self"), '{"status":429}'],
+    ["an object without known fields", () => new Map(), "Map without a message"],
+    ["a Response", () => new Response(null, { status: 503, statusText: "Busy" }), '{"status":503,"statusText":"Busy"}'],
+    ["an array", () => [{ message: "a" }, new Error("b")], "Array without a message [a; b]"],
     ["causes", () => new Error("a", { cause: new Error("b", { cause: coded("c", "EC") }) }), "a: b: c (EC)"],
     ["a quoted cause", () => new Error("load: gone", { cause: new Error("gone") }), "load: gone"],
     ["an aggregate", () => new AggregateError([coded("EA ::1", "EA"), "b"]), "AggregateError [EA ::1; b]"],
@@ -41,6 +44,22 @@ describe("describeError()", () => {
     ["a revoked proxy", revoked, "a value that cannot be converted to a string"],
   ])("describes %s", (_, create, expected) => {
     expect(describeError(create(), 1000)).toBe(expected);
+  });
+
+  const response = { status: 503, config: { headers: { Authorization: "SECRET" } } };
+  it.each<[string, unknown]>([
+    ["an object", response],
+    ["an object without a prototype", Object.assign(Object.create(null), response)],
+    ["a known field that is an object", { name: response, code: response, status: response, message: response }],
+    ["toJSON()", { toJSON: () => response }],
+    ["toString()", new URL("https://example.org/?token=SECRET")],
+    ["an array", [response, ["Authorization", "SECRET"], "SECRET"]],
+    ["a function", () => "SECRET"],
+    ["an error's message that is an object", Object.assign(new Error(), { message: response })],
+  ])("omits the secret in %s, also in a cause or an aggregate", (_, value) => {
+    for (const thrown of [value, new Error("a", { cause: { cause: value } }), new AggregateError([value])]) {
+      expect(describeError(thrown, 1000)).not.toContain("SECRET");
+    }
   });
 
   it("keeps the root cause and its code when it shortens a long chain", () => {
@@ -61,7 +80,13 @@ describe("describeError()", () => {
   });
 
   it("returns for endless and huge values", () => {
-    for (const value of [endless(), Object.assign([], { length: 2 ** 32 - 1 })])
+    for (const value of [
+      endless(),
+      Object.assign(
+        Array.from({ length: 20 }, () => ({})),
+        { length: 2 ** 32 - 1 },
+      ),
+    ])
       expect(describeError(value, 100)).toContain("…");
   });
 });

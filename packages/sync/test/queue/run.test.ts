@@ -82,8 +82,8 @@ test.for<[string, unknown, unknown]>([
   ["an Error with a cause", new Error("fetch failed", { cause: new Error("reset") }), "fetch failed: reset"],
   ["a string", "busy", "busy"],
   ["undefined", undefined, "undefined"],
-  ["an object", { status: 503 }, '{"status":503}'],
-  ["a circular object", circular, expect.stringContaining("self")],
+  ["an object", { status: 503, config: { headers: { Authorization: "Bearer secret" } } }, '{"status":503}'],
+  ["a circular object", circular, "Object without a message"],
 ])("run() retries an item whose callback throws %s, then dead-letters it with a reason", async ([, thrown, reason]) => {
   const attempts: number[] = [];
   const callback = (item: QueueItem<string>): void => {

@@ -1,8 +1,10 @@
 import { ErrorCode, type SaslToken } from "@quorate/protocol";
 import type { Logger } from "../../diagnostics/logger.ts";
+import { warnPerAttempt } from "../../diagnostics/outage-log.ts";
 import type { SaslMechanism, SaslTarget } from "../../driver/sasl-mechanism.ts";
+import { describeError } from "../../errors/describe-error.ts";
 import { AuthFailedError } from "../../errors/server-errors.ts";
-import { isError, messageOf } from "../../runtime/realm.ts";
+import { isError } from "../../runtime/realm.ts";
 
 /** Authenticates one connection. `exchange` sends a token and resolves with the server's response. */
 export type SaslLogin = (exchange: (token: Uint8Array) => Promise<SaslToken>) => Promise<void>;
@@ -20,8 +22,9 @@ export async function startMechanism(mechanism: SaslMechanism, target: SaslTarge
     try {
       return await call();
     } catch (error) {
-      if (!target.signal.aborted) logger.warn("authentication failed", { ...details, cause: messageOf(error) });
-      throw isError(error) ? error : new Error(`${name} failed: ${messageOf(error)}`, { cause: error });
+      const cause = isError(error) ? error.message : describeError(error, 1_000);
+      if (!target.signal.aborted) warnPerAttempt(logger, "authentication failed", { ...details, cause });
+      throw isError(error) ? error : new Error(`${name} failed: ${cause}`, { cause: error });
     }
   }
 

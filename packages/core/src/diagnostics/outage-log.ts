@@ -1,0 +1,78 @@
+import type { ConnectAttempt } from "../errors/client-errors.ts";
+import { timers } from "../time/timers.ts";
+import { routine } from "./default-logger.ts";
+import { formatReason } from "./log-format.ts";
+import type { Logger } from "./logger.ts";
+
+/** Failed attempts are routine for this long after a disconnect: a server restarts, or the ensemble elects a leader. */
+const routineMs = 2_000;
+const summaryIntervalMs = 60_000;
+/** A reason may differ each time, for example by a timestamp. */
+const maxReasonsPerInterval = 5;
+
+/**
+ * Logs one period without a connection, which may span several sessions: its first failed attempt, a summary each
+ * minute, and its end. The other attempts go to `debug`.
+ */
+export class OutageLog {
+  readonly #logger: Logger;
+  readonly #startedAt = timers.performance.now();
+  #failures = 0;
+  #warnedAt: number | undefined;
+
+  constructor(logger: Logger) {
+    this.#logger = logger;
+  }
+
+  /** @param latest the latest failure of each server */
+  attemptFailed({ server, cause }: ConnectAttempt, latest: Iterable<ConnectAttempt>): void {
+    const now = timers.performance.now();
+    const message = `failed to connect to ${server}`;
+    this.#failures++;
+    this.#logger.debug(message, { cause });
+    if (this.#warnedAt === undefined) {
+      if (this.#isRoutine && routine(this.#logger) !== this.#logger) return;
+      this.#warnedAt = now;
+      this.#logger.warn(message, { cause });
+    } else if (now - this.#warnedAt >= summaryIntervalMs) {
+      this.#warnedAt = now;
+      const others = [...latest].filter((other) => other.server !== server);
+      const otherServers = others.map((other) => `${other.server} (${other.cause.message})`);
+      this.#logger.warn(`still disconnected ${this.#progress}; ${message}`, {
+        cause,
+        ...(others.length > 0 && { otherServers }),
+      });
+    }
+  }
+
+  /** The recovery is a warning, so that every log that shows the start also shows the end. */
+  connected(server: string): void {
+    if (this.#warnedAt === undefined || this.#isRoutine) return;
+    this.#logger.warn(`connected to ${server} ${this.#progress}`);
+  }
+
+  get #isRoutine(): boolean {
+    return timers.performance.now() - this.#startedAt < routineMs;
+  }
+
+  get #progress(): string {
+    const seconds = Math.round((timers.performance.now() - this.#startedAt) / 1000);
+    return `after ${seconds} s and ${this.#failures} failed ${this.#failures === 1 ? "attempt" : "attempts"}`;
+  }
+}
+
+const recentWarnings = new WeakMap<Logger, { readonly since: number; readonly lines: Set<string> }>();
+
+/** Logs a warning that every connection attempt may cause. Its repetitions within a minute go to `debug`. */
+export function warnPerAttempt(logger: Logger, message: string, details: object): void {
+  const now = timers.performance.now();
+  let recent = recentWarnings.get(logger);
+  if (recent === undefined || now - recent.since >= summaryIntervalMs) {
+    recent = { since: now, lines: new Set() };
+    recentWarnings.set(logger, recent);
+  }
+  const line = message + formatReason(message, details);
+  if (recent.lines.has(line) || recent.lines.size >= maxReasonsPerInterval) return logger.debug(message, details);
+  recent.lines.add(line);
+  logger.warn(message, details);
+}

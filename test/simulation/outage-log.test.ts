@@ -1,0 +1,95 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { ConfigTree, ConfigWatcher } from "@quorate/config";
+import { type Client, connect, type Logger } from "@quorate/core";
+import { LeaderLatch } from "@quorate/leader";
+import { EphemeralNode, Group } from "@quorate/liveness";
+import { Mutex } from "@quorate/lock";
+import { ServiceRegistry } from "@quorate/registry";
+import { Schedule } from "@quorate/schedule";
+import { Shards } from "@quorate/shards";
+import { Queue } from "@quorate/sync";
+import { simulate } from "@quorate/testing/simulation";
+import { expect, test } from "vitest";
+
+type Line = readonly [level: keyof Logger, message: string];
+
+function recorder(lines: Line[]): Logger {
+  const log = (level: keyof Logger) => (message: string) => void lines.push([level, message]);
+  return { debug: log("debug"), info: log("info"), warn: log("warn"), error: log("error") };
+}
+
+const ignore = (): void => {};
+const hold = ({ signal }: { readonly signal: AbortSignal }): Promise<void> =>
+  sleep(2 ** 30, undefined, { signal }).catch(ignore);
+
+/** The health check fails while the client is disconnected, and the slow jobs end then. */
+function startRecipes(client: Client, root: string): void {
+  const registry = new ServiceRegistry(client, { basePath: `${root}/services` });
+  const healthCheck = { check: () => client.state === "connected" };
+  const queue = new Queue(client, `${root}/queue`);
+  void Promise.allSettled([
+    ConfigWatcher.open(client, "/config"),
+    ConfigTree.open(client, "/config"),
+    EphemeralNode.keep(client, `${root}/alive`, ""),
+    new Group(client, `${root}/group`).join("a"),
+    registry.register({ name: "orders", address: "10.0.0.1", port: 80, healthCheck }),
+    registry.discover("orders"),
+    queue.put(1),
+    queue.run(() => sleep(11_000), { concurrency: 4 }),
+    new LeaderLatch(client, `${root}/leader`).run(hold),
+    new LeaderLatch(client, `${root}/leader`).run(hold),
+    new Mutex(client, `${root}/lock`).run(hold),
+    new Mutex(client, `${root}/lock`).run(hold),
+    new Schedule(client, `${root}/quick`, { every: "1s" }).run(ignore),
+    new Schedule(client, `${root}/slow`, { every: "1s" }).run(() => sleep(11_000)),
+    new Shards(client, `${root}/shards`, { count: 8 }).run(hold),
+  ]);
+}
+
+/** The lines of a client from the start of a ten-minute outage until a minute after its end. */
+async function linesOfOutage(start: (client: Client, root: string) => void): Promise<Line[]> {
+  const lines: Line[] = [];
+  await simulate({ seed: 1 }, async (world) => {
+    const { connectString, members } = world.ensemble({ members: 3 });
+    await sleep(10_000);
+    const client = await connect(connectString, { logger: recorder(lines) });
+    await client.create("/config", "{}");
+    start(client, "/before");
+    await sleep(10_000);
+    lines.length = 0;
+    for (const member of members) member.kill();
+    await sleep(1_000);
+    start(client, "/during");
+    await sleep(589_000);
+    for (const member of members) member.start();
+    await sleep(60_000);
+    await client.close();
+  });
+  return lines;
+}
+
+const messagesAt = (lines: readonly Line[], ...levels: (keyof Logger)[]): string[] =>
+  lines.filter(([level]) => levels.includes(level)).map(([, message]) => message);
+
+test("an outage logs its start, a summary each minute and its end, and the attempts at debug", async () => {
+  const lines = await linesOfOutage(ignore);
+  expect(messagesAt(lines, "info", "warn", "error")).toEqual(
+    [
+      /^connection lost: /,
+      /^failed to connect to zk\d:2181: .*ECONNREFUSED/,
+      /^the session was lost: /,
+      ...Array<RegExp>(9).fill(/^still disconnected after \d+ s and \d+ failed attempts; .*ECONNREFUSED/),
+      /^connected$/,
+      /^connected to zk\d:2181 after 59\d s and \d{4} failed attempts$/,
+    ].map((pattern): unknown => expect.stringMatching(pattern)),
+  );
+  expect(messagesAt(lines, "debug").filter((line) => line.startsWith("failed to connect")).length).toBeGreaterThan(
+    1000,
+  );
+});
+
+test("recipes repeat no message during an outage", async () => {
+  const messages = messagesAt(await linesOfOutage(startRecipes), "info", "warn", "error");
+  expect(messages).toEqual([...new Set(messages)]);
+  expect(messages.length).toBeLessThan(25);
+});
