@@ -91,6 +91,33 @@ describe("on the embedded server", () => {
     expect((await exitAndTakeOver(holder, client, path)).status).toBe(7);
   });
 
+  test.each([
+    ["exit", { added: "earlier" }, 7],
+    ["exit", { added: "just before the exit" }, 7],
+    ["throw", { added: "just before the exit" }, 1],
+    ["exit", { added: "earlier", ending: "throw" }, 7],
+    ["throw", { added: "earlier", ending: "throw" }, 1],
+    ["exit", { added: "earlier", ending: "exit" }, 9],
+    ["reject", { added: "earlier", ending: "exit" }, 9],
+    ["exit", { added: "earlier", emitReset: "after" }, 7],
+    ["exit", { added: "just before the exit", emitReset: "before" }, 7],
+  ] as const)("the ending %s frees two clients' locks after the exit listener %j", async (ending, listener, status) => {
+    const path = await ownPath(client);
+    await using holder = await startHolder({ servers, path, ending, listener, clients: 2 });
+    expect(await exitAndTakeOver(holder, client, path)).toMatchObject({
+      status,
+      stdout: `holding\nlistener with the lock\nlost ${path}\nlost ${path}-1\n`,
+    });
+    expect(await client.children(`${path}-1`).catch(() => [])).toEqual([]);
+  });
+
+  test("an exit frees two clients' locks if their abort listeners call process.exit()", async () => {
+    const path = await ownPath(client);
+    await using holder = await startHolder({ servers, path, exitsOnAbort: true, clients: 2 });
+    expect(await exitAndTakeOver(holder, client, path)).toMatchObject({ status: 9, stderr: "" });
+    expect(await client.children(`${path}-1`).catch(() => [])).toEqual([]);
+  });
+
   test("an exit leaves the session open without closeOnExit", async () => {
     const path = await ownPath(client);
     await using holder = await startHolder({ servers, path, options: { closeOnExit: false } });
@@ -129,13 +156,17 @@ describe("on the embedded server", () => {
     expect((await exitAndTakeOver(holder, client, path)).status).toBe(7);
   });
 
-  test("an exit aborts the lease and keeps its status if no server responds", async () => {
+  test("an exit aborts the lease, warns and keeps its status if no server responds", async () => {
     await using route = await proxy();
     const path = await ownPath(client);
     await using holder = await startHolder({ servers: route.connectString, path, slowdown: 1 });
     route.mode = "blackhole";
     holder.type("\n");
-    expect(await holder.result).toEqual({ status: 7, stdout: `holding\nlost ${path}\n`, stderr: "" });
+    expect(await holder.result).toEqual({
+      status: 7,
+      stdout: `holding\nlost ${path}\n`,
+      stderr: expect.stringMatching(/^quorate warning: closeOnExit could not confirm .*no server responded in time/),
+    });
   });
 
   test("lockDelayMs delays the next holder after an exit", async () => {

@@ -1,5 +1,6 @@
 /** Holds a lock with `closeOnExit`, and exits as its scenario says when it receives a line on stdin. */
 import { writeSync } from "node:fs";
+import tls from "node:tls";
 import { isMainThread, Worker } from "node:worker_threads";
 import { type ConnectOptions, connect } from "@quorate/core";
 import { Mutex } from "@quorate/lock";
@@ -19,6 +20,17 @@ export interface Scenario {
   /** Also claims an item of this queue. */
   readonly queue?: string;
   readonly inThread?: boolean;
+  /** Adds an `exit` listener after the clients have connected. It prints whether all leases are still held. */
+  readonly listener?: {
+    readonly added: "earlier" | "just before the exit";
+    readonly ending?: "throw" | "exit";
+    /** When `process.emit` is reset to its first value, as the package signal-exit does. */
+    readonly emitReset?: "before" | "after";
+  };
+  /** Whether a lease's abort listener calls `process.exit(9)`. */
+  readonly exitsOnAbort?: boolean;
+  /** Arguments of `tls.setDefaultCACertificates()`. */
+  readonly defaultCa?: { readonly atStart?: string[]; readonly atExit?: string[] };
   /**
    * How many times slower the clock runs during the exit, so that a busy machine does not use up its 500 ms. Default
    * 10.
@@ -31,6 +43,24 @@ const { servers, path, ending = "exit", state, clients = 1, lockDelayMs, slowdow
 const print = (line: string): void => void writeSync(1, `${line}\n`);
 const told = (): Promise<unknown> => new Promise((resolve) => process.stdin.once("data", resolve));
 
+const firstEmit: unknown = Reflect.get(process, "emit");
+const signals: AbortSignal[] = [];
+
+function setDefaultCa(certificates: string[] | undefined): void {
+  if (certificates === undefined) return;
+  (tls as unknown as { setDefaultCACertificates(certificates: string[]): void }).setDefaultCACertificates(certificates);
+}
+
+function addListener({ ending: listenerEnding, emitReset }: NonNullable<Scenario["listener"]>): void {
+  if (emitReset === "before") Reflect.set(process, "emit", firstEmit);
+  process.on("exit", () => {
+    print(signals.some(({ aborted }) => aborted) ? "listener without the lock" : "listener with the lock");
+    if (listenerEnding === "throw") throw new Error("a faulty exit listener");
+    if (listenerEnding === "exit") process.exit(9);
+  });
+  if (emitReset === "after") Reflect.set(process, "emit", firstEmit);
+}
+
 process.once("exit", () => {
   const now = performance.now.bind(performance);
   const start = now();
@@ -40,8 +70,10 @@ process.once("exit", () => {
 async function hold(lock: string) {
   const client = await connect(servers, { sessionTimeoutMs: 600_000, closeOnExit: true, ...scenario.options });
   const lease = await new Mutex(client, lock, { lockDelayMs }).acquire();
+  signals.push(lease.signal);
   lease.signal.addEventListener("abort", () => {
     print(`lost ${lock}`);
+    if (scenario.exitsOnAbort === true) process.exit(9);
     // Neither a release nor an error in a listener may change what the exit does.
     void lease.release();
     // Bun and Deno end the process as soon as a listener throws during the exit.
@@ -51,9 +83,11 @@ async function hold(lock: string) {
 }
 
 async function holdAndExit(): Promise<void> {
+  setDefaultCa(scenario.defaultCa?.atStart);
   const client = await hold(path);
   for (let index = 1; index < clients; index++) await hold(`${path}-${index}`);
   if (scenario.queue !== undefined) await new Queue(client, scenario.queue).take();
+  if (scenario.listener?.added === "earlier") addListener(scenario.listener);
   print("holding");
   await told();
   if (state === "reconnecting") {
@@ -65,6 +99,8 @@ async function holdAndExit(): Promise<void> {
     // The client writes at the end of the tick.
     await new Promise((resolve) => process.nextTick(resolve));
   }
+  setDefaultCa(scenario.defaultCa?.atExit);
+  if (scenario.listener?.added === "just before the exit") addListener(scenario.listener);
   if (ending === "reject") return void Promise.reject(new Error("the crash"));
   if (ending === "throw") {
     return process.nextTick(() => {

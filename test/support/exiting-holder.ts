@@ -11,9 +11,10 @@ export const longSessions = { maxSessionTimeoutMs: 600_000 } as const;
 export async function startHolder(
   scenario: Scenario,
   [runtime, ...args]: readonly [string, ...string[]] = [process.execPath],
+  variables: Readonly<Record<string, string>> = {},
 ): Promise<RunningProcess> {
   const program = await bundled(new URL("../processes/exiting-holder.ts", import.meta.url));
-  const env = { SCENARIO: JSON.stringify(scenario) };
+  const env = { ...variables, SCENARIO: JSON.stringify(scenario) };
   const holder = new RunningProcess(runtime, [...args, program], { env, isTypedTo: true });
   await holder.waitForOutput("holding").catch((error: unknown) => {
     holder.kill("SIGKILL");

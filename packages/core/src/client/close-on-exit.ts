@@ -1,3 +1,4 @@
+import { afterExitListeners } from "../runtime/after-exit-listeners.ts";
 import { sharedState } from "../runtime/realm.ts";
 import { isSimulated } from "../time/simulation-scope.ts";
 import { realTimers } from "../time/timers.ts";
@@ -8,41 +9,45 @@ type ExitHandler = () => Iterator<void> | undefined;
 /** How long all clients together wait for their servers. It leaves time to stop the threads within 500 ms. */
 const exitTimeoutMs = 450;
 
-const shared = sharedState("close-on-exit", () => {
-  const handlers = new Set<ExitHandler>();
-  return { handlers, listener: () => closeAll([...handlers]) };
-});
+const shared = sharedState<{ readonly handlers: Set<ExitHandler>; unhook?: (() => void) | undefined }>(
+  "exit-handlers",
+  () => ({ handlers: new Set() }),
+);
 
 /**
- * Calls `handler` when the process exits. All clients share one `exit` listener.
+ * Calls `handler` when the process exits, after its `exit` listeners: they may still write what a lock protects.
  *
  * @returns a function that removes the handler
  */
 export function closeOnExit(handler: ExitHandler): () => void {
   // A simulated client does not belong to the real process.
   if (isSimulated()) return () => {};
-  const { handlers, listener } = shared;
-  if (handlers.size === 0) process.on("exit", listener);
-  handlers.add(handler);
+  shared.unhook ??= afterExitListeners(closeAll);
+  shared.handlers.add(handler);
   return () => {
-    handlers.delete(handler);
-    if (handlers.size === 0) process.off("exit", listener);
+    shared.handlers.delete(handler);
+    if (shared.handlers.size > 0) return;
+    shared.unhook?.();
+    shared.unhook = undefined;
   };
 }
 
-function closeAll(handlers: readonly ExitHandler[]): void {
+function closeAll(): void {
   const deadline = realTimers.performance.now() + exitTimeoutMs;
-  // The leases of all clients end before any session is closed.
-  let closing = handlers.flatMap((handler) => ignoreError(handler) ?? []);
+  // The leases of all clients end before any session is closed. If an abort listener calls process.exit(), this
+  // function starts over inside that call, and must still find all handlers.
+  let closing = [...shared.handlers].flatMap((handler) => ignoreError(handler) ?? []);
+  shared.handlers.clear();
   const neverNotified = new Int32Array(new SharedArrayBuffer(4));
   for (;;) {
     closing = closing.filter((steps) => ignoreError(() => steps.next().done !== true));
-    if (closing.length === 0 || realTimers.performance.now() >= deadline) return;
+    if (closing.length === 0 || realTimers.performance.now() >= deadline) break;
     Atomics.wait(neverNotified, 0, 0, 1);
   }
+  for (const steps of closing) ignoreError(() => steps.return?.());
 }
 
-/** An error in an `exit` listener would change the exit code, and skip the other clients and listeners. */
+/** An error during the exit would change the exit code, and skip the other clients. */
 function ignoreError<T>(action: () => T): T | undefined {
   try {
     return action();

@@ -89,9 +89,10 @@ export interface ConnectOptions {
   readonly followEnsemble?: boolean | undefined;
   /**
    * Whether the client ends its leases and closes its session when the process exits: after an uncaught exception, an
-   * unhandled rejection or `process.exit()`. The next holder then does not wait for the session to expire. Recipes
-   * still treat the exit as a crash. It delays an exit by at most 500 ms, and keeps one idle worker thread for all
-   * clients. It cannot cover SIGKILL, running out of memory, or a signal without a handler. Default false.
+   * unhandled rejection or `process.exit()`, and after the `exit` listeners. The next holder then does not wait for the
+   * session to expire, so worker threads and queued file writes can outlive a lock. Recipes still treat the exit as a
+   * crash. It delays an exit by at most 500 ms, warns if no server confirms the close, and keeps one idle worker thread
+   * for all clients. It cannot cover SIGKILL, running out of memory, or a signal without a handler. Default false.
    */
   readonly closeOnExit?: boolean | undefined;
   /** How reads are retried after connection loss. `false` disables retries. */

@@ -183,9 +183,9 @@ export interface DriverSession {
    */
   close(options?: CloseOptions): Promise<void>;
   /**
-   * Closes the session from an `exit` listener, where no event loop runs. The client ends its leases, and then calls
-   * `next()` about every millisecond until the iterator is done or the time is up. The driver sends nothing before the
-   * first `next()`, even if `close()` is called, and no step may block.
+   * Closes the session while the process exits, when no event loop runs. The client ends its leases, and then calls
+   * `next()` about every millisecond until the iterator is done, or `return()` when the time is up. The driver sends
+   * nothing before the first `next()`, even if `close()` is called, and no step may block.
    */
   closeAtExit?(): Iterator<void> | undefined;
 }

@@ -66,29 +66,47 @@ export class ExitCloser {
     }
   }
 
+  /** Warns unless a server confirms that the session has ended, also if the caller gives up with `return()`. */
   *close(
     session: SessionState,
     connection: SessionConnection | undefined,
     servers: readonly ServerAddress[],
     credentials: readonly Credential[],
   ): Polling {
-    const isKeeper = session.keeper !== undefined;
-    const isClosed = connection?.closeAtExit?.();
-    if (isClosed !== undefined) {
+    let isConfirmed = false;
+    let error: unknown = new Error("no server responded in time");
+    try {
+      const isKeeper = session.keeper !== undefined;
+      const isClosed = connection?.closeAtExit?.();
       // Keeper cannot resume a session, and a SASL mechanism such as Kerberos needs the event loop.
       const isOnlyWay = isKeeper || this.#options.saslMechanism !== undefined;
       const until = isOnlyWay ? Number.POSITIVE_INFINITY : realTimers.performance.now() + ownConnectionMs;
-      while (!isClosed() && realTimers.performance.now() < until) yield;
+      while (isClosed?.() === false && realTimers.performance.now() < until) yield;
+      const streams = this.#streams;
+      if (streams === undefined || isKeeper || !session.resumable) {
+        // A session that has no id yet, or one from a read-only server, holds nothing.
+        isConfirmed = isClosed?.() === true || !(isKeeper || session.resumable);
+        error = new Error("the session cannot be resumed on a new connection");
+        return;
+      }
+      const { tls } = this.#options;
+      const targets = servers.flatMap(({ host, port }) =>
+        (this.#addresses.get(host) ?? []).map((address): StreamTarget => ({ host, address, port, tls })),
+      );
+      if (targets.length === 0) error = new Error("no server's address is known");
+      isConfirmed = yield* firstSuccess(
+        targets.map((target) => this.#resumeAndClose(() => streams.connect(target), session, credentials)),
+        (cause) => {
+          error = cause;
+        },
+      );
+    } finally {
+      if (!isConfirmed) {
+        const message =
+          "closeOnExit could not confirm that the session is closed; its locks may remain until it expires";
+        this.#options.logger.warn(message, { error });
+      }
     }
-    const streams = this.#streams;
-    if (streams === undefined || isKeeper || !session.resumable) return;
-    const { tls } = this.#options;
-    const targets = servers.flatMap(({ host, port }) =>
-      (this.#addresses.get(host) ?? []).map((address): StreamTarget => ({ host, address, port, tls })),
-    );
-    yield* firstSuccess(
-      targets.map((target) => this.#resumeAndClose(() => streams.connect(target), session, credentials)),
-    );
   }
 
   *#resumeAndClose(connect: () => PolledStream, session: SessionState, credentials: readonly Credential[]): Polling {
@@ -106,8 +124,12 @@ export class ExitCloser {
   }
 }
 
-/** Starts the attempts one after another, and runs them concurrently until one returns or all have thrown. */
-function* firstSuccess(attempts: Polling[]): Polling {
+/**
+ * Starts the attempts one after another, and runs them concurrently until one returns or all have thrown.
+ *
+ * @returns whether an attempt returned
+ */
+function* firstSuccess(attempts: Polling[], onError: (error: unknown) => void): Polling<boolean> {
   const running = new Set<Polling>();
   let nextAt = 0;
   while (attempts.length + running.size > 0) {
@@ -118,14 +140,16 @@ function* firstSuccess(attempts: Polling[]): Polling {
     }
     for (const attempt of running) {
       try {
-        if (attempt.next().done) return;
-      } catch {
+        if (attempt.next().done) return true;
+      } catch (error) {
+        onError(error);
         running.delete(attempt);
         nextAt = 0;
       }
     }
     yield;
   }
+  return false;
 }
 
 /** A connection with one request in flight at a time. Every method throws if the connection or the request fails. */

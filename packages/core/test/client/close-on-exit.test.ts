@@ -44,6 +44,15 @@ test("clients with closeOnExit share one exit listener, which the last close() r
   expect(process.listenerCount("exit")).toBe(before);
 });
 
+test("the last close() restores process.emit and removes the newListener listener", async () => {
+  const hooks = (): unknown[] => [Reflect.get(process, "emit"), process.listenerCount("newListener")];
+  const before = hooks();
+  const client = await open();
+  expect(hooks()).not.toEqual(before);
+  await client.close();
+  expect(hooks()).toEqual(before);
+});
+
 test("an exit ends the sessions of all clients before it closes one, and calls no beforeClose() listener", async () => {
   const exit = exitFromNow();
   const seen: boolean[][] = [];
