@@ -62,6 +62,7 @@ export class RunningService implements AsyncDisposable {
     const { server } = this.#app;
     server.prependListener("request", (_, response) => response.setHeader("connection", "close"));
     server.keepAliveTimeout = 1; // for the requests that are already in flight
+    setTimeout(() => server.closeAllConnections(), 27_000).unref();
     await this.#client.drain({ minDurationMs: 500 });
     await this.#app.close();
     await this.#client.close();

@@ -75,3 +75,22 @@ test.concurrent.for([
     expectHere(stage.server.leaks()).toMatchObject({ sessions: [stage.client.session.id], ephemerals: [] });
   },
 );
+
+test.concurrent.for(["service", "NestJS", "Fastify", "Express"] as const)(
+  "the %s sample exits with code 0 if a connection never sends a request",
+  async (name, { expect: expectHere }) => {
+    await using stage = await Stage.open();
+    await using running = await samples.start(name, stage.server.connectString, (code) =>
+      code.replace("27_000", "6_000"),
+    );
+    const port = await portOf(running);
+    const unused = connect(port, "127.0.0.1").on("error", () => {});
+    await once(unused, "connect");
+    // The server accepts connections in order, so it has now accepted the unused one.
+    await requestOrder(port, new Agent());
+
+    running.kill("SIGTERM");
+
+    expectHere(await running.result).toMatchObject({ status: 0 });
+  },
+);
