@@ -340,6 +340,29 @@ describe.for([ServiceRegistry, DubboRegistry].map((Registry) => ({ name: Registr
     );
 
     test(
+      "drain() waits at most a second for a register() whose health check hangs",
+      virtual(async ({ client, logs }) => {
+        const healthCheck = { check: () => new Promise<boolean>(() => {}), timeoutMs: 60_000 };
+        register(client, { healthCheck }).catch(() => {});
+        await sleep(100);
+        expect([await secondsOf(client.drain()), logs]).toEqual([1, []]);
+      }),
+    );
+
+    test(
+      "drain() waits at most a second for a register() during an outage, and the entry is never enabled",
+      virtual(async ({ server, client, disconnect, logs }) => {
+        const reconnect = disconnect();
+        const registering = register(client);
+        await sleep(100);
+        expect([await secondsOf(client.drain()), logs]).toEqual([1, []]);
+        reconnect();
+        await registering;
+        expect(entries(server)).toEqual([false]);
+      }),
+    );
+
+    test(
       "drain() resolves during an outage when the session ends, and the next session's entry is disabled",
       virtual(async ({ server, client, disconnect, logs }) => {
         await register(client);

@@ -43,6 +43,8 @@ const assignments: Readonly<Record<string, Assignment>> = {
       "test/released/exports.test.ts",
       // Needs undici and the inspector.
       "test/embedded/cancellation/cancellation.test.ts",
+      // Needs NestJS.
+      "test/embedded/stops.test.ts",
       // Need the native driver.
       "test/embedded/{ephemeral-limit,lease-options,no-resumption}.test.ts",
     ],

@@ -30,6 +30,7 @@ export { WaiterQueue } from "./async/waiter-queue.ts";
 export { NodeStore, overwrittenNodes, unknownStat } from "./cache/cached-node.ts";
 export { ChangeStreams, eagerDeletesAbove, onStaleChange } from "./cache/znode-cache.ts";
 export { drainOf } from "./client/drain.ts";
+export { RunningJob } from "./client/running-job.ts";
 export { inBackground, onBehalfOf, recordCaller } from "./diagnostics/callers.ts";
 export { routine } from "./diagnostics/default-logger.ts";
 export { guarded, guardedRandom } from "./diagnostics/logger.ts";
@@ -56,6 +57,7 @@ export {
   type WriteOutcome,
 } from "./recipe/compare-and-set.ts";
 export { DeletionWatch, pollWhileWaiting, waitForDeletion, watchOnce } from "./recipe/deletion-watch.ts";
+export { resolveDrainTimeoutMs, waitForCallback } from "./recipe/handover.ts";
 export { type DataAdapter, dataAdapter } from "./recipe/keep-alive/data-adapter.ts";
 export { type HealthCheck, type HealthCheckOptions, type HealthCheckResult } from "./recipe/keep-alive/health-check.ts";
 export { type AbsenceReason, type KeepMode, keepOptions, type NodeState } from "./recipe/keep-alive/options.ts";

@@ -17,10 +17,13 @@ import {
   drainOf,
   invalidArgument,
   type OptionNames,
+  onceAborted,
+  resolveDrainTimeoutMs,
   signalOptionNames,
   stoppable,
   suspendedPolicy,
   validatePath,
+  waitForCallback,
 } from "@quorate/core/internal";
 import { type CallOptions, type WaitQueue, withDeadline } from "@quorate/core/recipe";
 import { type Campaign, winElection } from "./campaign.ts";
@@ -54,9 +57,19 @@ export interface LeaderLatchOptions {
    * soon elected again: to stay out of the election, it must leave the loop.
    */
   readonly priority?: number | undefined;
+  /**
+   * How long the leader keeps its lease after an abort or `client.drain()`, while its callback or loop body finishes,
+   * in milliseconds. Then the latch logs a warning and resigns. Default 30 000.
+   */
+  readonly drainTimeoutMs?: number | undefined;
 }
 
-const latchOptions: OptionNames<LeaderLatchOptions> = defineOptions({ id: true, onSuspended: true, priority: true });
+const latchOptions: OptionNames<LeaderLatchOptions> = defineOptions({
+  id: true,
+  onSuspended: true,
+  priority: true,
+  drainTimeoutMs: true,
+});
 
 /**
  * A candidate in a leader election. Of all candidates with the same path, at most one leads at a time.
@@ -84,6 +97,7 @@ export class LeaderLatch {
   readonly #client: Client;
   readonly #queue: WaitQueue;
   readonly #campaign: Campaign;
+  readonly #drainTimeoutMs: number;
   #isContending = false;
   #term: LatchTerm | undefined;
 
@@ -98,6 +112,7 @@ export class LeaderLatch {
     if (priority !== undefined && !Number.isSafeInteger(priority)) {
       throw invalidArgument("priority", "an integer", priority, { op: "latch", path });
     }
+    this.#drainTimeoutMs = resolveDrainTimeoutMs(options.drainTimeoutMs, { op: "latch", path });
     this.path = path;
     this.id = id;
     this.#client = client;
@@ -105,7 +120,10 @@ export class LeaderLatch {
     this.#campaign = { client, queue: this.#queue, id, priority, onSuspended };
   }
 
-  /** Whether this latch is the leader now. It checks the clock, so it is correct even after a blocked event loop. */
+  /**
+   * Whether this latch is the leader now. It checks the clock, so it is correct even after a blocked event loop. It
+   * stays true while a latch that stops waits for its callback, so end a loop by `term.signal` instead.
+   */
   get isLeader(): boolean {
     return this.#term !== undefined && this.#term.isHeld;
   }
@@ -115,15 +133,18 @@ export class LeaderLatch {
    * the previous term has ended and the loop requests the next one. So its terms never overlap, and work that the loop
    * awaits ends before the next term starts.
    *
-   * Breaking out of the loop resigns and leaves the election. Aborting `signal` does the same, and ends the term
-   * immediately. The iteration also ends when the client drains or is closed.
+   * Breaking out of the loop resigns and leaves the election. When `signal` aborts or the client drains, `term.signal`
+   * aborts, and the latch resigns after the loop body has ended, or after `drainTimeoutMs`. The iteration then ends, as
+   * it does when the client is closed.
    *
    * @throws from the iteration: InvalidArgumentError if this latch is already contending; a permanent error, such as
    *   NoAuthError
    */
   terms(options: { readonly signal?: AbortSignal | undefined } = {}): AsyncIterableIterator<Term, void, undefined> {
     checkOptions(options, signalOptionNames, { op: "terms", path: this.path });
-    return this.#contend(options.signal, undefined);
+    return drainOf(this.#client).iterate(this.#subject, options.signal, (signal, abandon) =>
+      this.#terms({ signal }, abandon),
+    );
   }
 
   /**
@@ -131,33 +152,33 @@ export class LeaderLatch {
    * term. If the term is lost or resigned earlier, `term.signal` aborts. `run()` then waits for the callback, discards
    * its result or error, and calls it again in the next term.
    *
+   * An abort of `signal` aborts `term.signal`. The lease stays valid until the callback has ended, or for at most
+   * `drainTimeoutMs`. Then the latch resigns, and the call rejects with AbortedError.
+   *
    * `client.drain()` has the effect of an abort of `signal`. A call without a `signal` expects no AbortedError, so it
    * resolves with undefined instead, whatever the callback's type is.
    *
-   * @param options `timeoutMs` limits each wait for leadership; `signal` aborts the whole call and resigns the term
+   * @param options `timeoutMs` limits each wait for leadership; `signal` aborts the whole call
    * @throws the callback's error if it fails during its term; TimeoutError, AbortedError, ClosedError; the errors of
    *   `terms()`
    */
   async run<T>(callback: (term: Term) => Promise<T> | T, options: CallOptions = {}): Promise<T> {
     checkOptions(options, callOptionNames, { op: "run", path: this.path });
     const { signal, timeoutMs } = options;
-    for await (const term of this.#contend(signal, timeoutMs)) {
-      try {
-        const result = await callback(term);
-        if (!term.isLost) return result;
-      } catch (error) {
-        if (!term.isLost) throw error;
-        this.#client.logger.debug(`leadership ${this.path}: the callback failed after its term had ended`, { error });
-      }
-    }
     const details = { op: "run", path: this.path };
-    if (signal?.aborted === true) {
-      throw new AbortedError(`run ${this.path}: aborted by the caller's signal`, { ...details, cause: signal.reason });
-    }
-    const drain = drainOf(this.#client).signal;
-    if (!drain.aborted) throw new ClosedError(`run ${this.path}: the client was closed`, details);
-    if (signal === undefined) return undefined as T;
-    throw new AbortedError(`run ${this.path}: the client is draining`, { ...details, cause: drain.reason });
+    return drainOf(this.#client).run(this.#subject, signal, async (stop) => {
+      const led = await this.#lead(callback, stop, timeoutMs);
+      if (led !== undefined) return led.result;
+      if (signal?.aborted === true) {
+        throw new AbortedError(`run ${this.path}: aborted by the caller's signal`, {
+          ...details,
+          cause: signal.reason,
+        });
+      }
+      if (!stop.aborted) throw new ClosedError(`run ${this.path}: the client was closed`, details);
+      if (signal === undefined) return undefined as T;
+      throw new AbortedError(`run ${this.path}: the client is draining`, { ...details, cause: stop.reason });
+    });
   }
 
   /** Returns the leader after a plain `sync()`, or undefined if there are no participants. */
@@ -213,14 +234,37 @@ export class LeaderLatch {
     await this.#term?.resign();
   }
 
-  #contend(
-    signal: AbortSignal | undefined,
-    timeoutMs: number | undefined,
-  ): AsyncIterableIterator<LatchTerm, void, undefined> {
-    return drainOf(this.#client).iterate(`leadership ${this.path}`, signal, (inner) => this.#terms(inner, timeoutMs));
+  get #subject(): string {
+    return `leadership ${this.path}`;
   }
 
-  async *#terms(signal: AbortSignal, timeoutMs: number | undefined): AsyncGenerator<LatchTerm, void, undefined> {
+  /** @returns undefined if `stop` aborted, or the client closed, before a callback had returned during its term */
+  async #lead<T>(
+    callback: (term: Term) => Promise<T> | T,
+    stop: AbortSignal,
+    timeoutMs: number | undefined,
+  ): Promise<{ readonly result: T } | undefined> {
+    let abandon = (): void => {};
+    for await (const term of stoppable(stop, (signal) => this.#terms({ signal, timeoutMs }, () => abandon()))) {
+      const abandoned = new Promise<void>((resolve) => {
+        abandon = resolve;
+      });
+      try {
+        const result = await Promise.race([callback(term), abandoned]);
+        if (!term.isLost) return { result: result as T };
+      } catch (error) {
+        if (!term.isLost) throw error;
+        this.#client.logger.debug(`${this.#subject}: the callback failed after its term had ended`, { error });
+      }
+    }
+    return undefined;
+  }
+
+  /** @param abandon called if the latch has resigned although the caller still works in the term */
+  async *#terms(
+    options: CallOptions & { readonly signal: AbortSignal },
+    abandon: () => void,
+  ): AsyncGenerator<LatchTerm, void, undefined> {
     if (this.#isContending) {
       throw new InvalidArgumentError(
         `latch ${this.path} is already contending; create another LeaderLatch for a second candidate`,
@@ -229,7 +273,7 @@ export class LeaderLatch {
     }
     this.#isContending = true;
     try {
-      for (;;) yield* this.#oneTerm(await this.#win({ signal, timeoutMs }), signal);
+      for (;;) yield* this.#oneTerm(await this.#win(options), options.signal, abandon);
     } catch (error) {
       if (this.#client.state !== "closed" || !(error instanceof ClosedError)) throw error;
     } finally {
@@ -237,15 +281,23 @@ export class LeaderLatch {
     }
   }
 
-  async *#oneTerm(term: LatchTerm, signal: AbortSignal): AsyncGenerator<LatchTerm, void, undefined> {
-    const resign = (): void => void term.resign().catch(() => {});
+  async *#oneTerm(term: LatchTerm, stop: AbortSignal, abandon: () => void): AsyncGenerator<LatchTerm, void, undefined> {
+    const ended = new AbortController();
+    const handOver = async (): Promise<void> => {
+      term.requestStop(stop.reason);
+      const handover = { ended: ended.signal, drainTimeoutMs: this.#drainTimeoutMs, subject: this.#subject };
+      if (await waitForCallback({ ...handover, logger: this.#client.logger })) return;
+      await term[Symbol.asyncDispose]();
+      abandon();
+    };
     this.#term = term;
-    signal.addEventListener("abort", resign, { once: true });
+    const removeListener = onceAborted(stop, () => void handOver());
     try {
       yield term;
       await term.ended;
     } finally {
-      signal.removeEventListener("abort", resign);
+      removeListener();
+      ended.abort();
       // A lost term may still have its znode.
       await term[Symbol.asyncDispose]();
     }

@@ -4,11 +4,12 @@ import { type CallOptions, type NodeLease } from "@quorate/core/recipe";
 
 /**
  * One period of leadership, as a lease. As with any lease, `signal` aborts with a LeaseLostError when the term is lost.
- * It also aborts on `resign()`, before another candidate can lead. `release()` ends the term without aborting the
- * signal.
+ * It also aborts, with the reason `"released"`, on `resign()` and when the latch stops. A latch that stops still holds
+ * the lease for up to `drainTimeoutMs`, so that the leader can finish its step. `release()` ends the term without
+ * aborting the signal.
  */
 export interface Term extends Lease {
-  /** Resolves when the term ends for any reason. Never rejects. */
+  /** Resolves when the leader's work must stop: when `signal` aborts, or on `release()`. Never rejects. */
   readonly ended: Promise<void>;
   /** Like `LeaderLatch.proclaim()`, for this term. */
   proclaim(data: Data, options?: CallOptions): Promise<void>;
@@ -26,6 +27,7 @@ export class LatchTerm implements Term {
   readonly #directory: string;
   readonly #loss = new LeaseLoss();
   #end: () => void = () => {};
+  #resigned: LeaseLostError | undefined;
 
   constructor(lease: NodeLease, directory: string) {
     this.#lease = lease;
@@ -53,14 +55,14 @@ export class LatchTerm implements Term {
     return this.#heldError() === undefined;
   }
 
-  /** Whether the term ended for a reason other than `release()`. Checks the clock, like `assertHeld()`. */
+  /** Whether the term was lost, resigned or asked to stop. Checks the clock, like `assertHeld()`. */
   get isLost(): boolean {
     const heldError = this.#heldError();
     return this.#loss.error !== undefined || (heldError !== undefined && heldError.reason !== "released");
   }
 
   assertHeld(): void {
-    if (this.#loss.error !== undefined) throw this.#loss.error;
+    if (this.#resigned !== undefined) throw this.#resigned;
     this.#lease.assertHeld();
   }
 
@@ -80,14 +82,16 @@ export class LatchTerm implements Term {
   }
 
   resign(): Promise<void> {
-    const { path } = this.#lease;
-    this.#abort(
-      new LeaseLostError(`leadership ${this.#directory} is no longer held: it was resigned`, {
-        reason: "released",
-        path,
-      }),
-    );
+    if (this.#loss.error === undefined) {
+      this.#resigned = this.#releasedError("is no longer held: it was resigned");
+      this.#abort(this.#resigned);
+    }
     return this.release();
+  }
+
+  /** Aborts `signal` and resolves `ended`, but keeps the lease. */
+  requestStop(cause: unknown): void {
+    this.#abort(this.#releasedError("is ending: the latch is stopping", cause));
   }
 
   /** Like `release()`, but logs a failure instead of throwing it. */
@@ -103,6 +107,11 @@ export class LatchTerm implements Term {
     } catch (error) {
       return error as LeaseLostError;
     }
+  }
+
+  #releasedError(detail: string, cause?: unknown): LeaseLostError {
+    const { path } = this.#lease;
+    return new LeaseLostError(`leadership ${this.#directory} ${detail}`, { reason: "released", path, cause });
   }
 
   #abort(reason: LeaseLostError): void {

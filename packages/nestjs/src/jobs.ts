@@ -1,6 +1,6 @@
 import type { Client, Logger } from "@quorate/core";
-import { backoffMs, pause, timers, validatePath } from "@quorate/core/internal";
-import { LeaderLatch, type LeaderLatchOptions } from "@quorate/leader";
+import { backoffMs, drainOf, pause, timers, validatePath } from "@quorate/core/internal";
+import { LeaderLatch, type LeaderLatchOptions, type Term } from "@quorate/leader";
 import { Schedule, type ScheduleOptions } from "@quorate/schedule";
 import { eagerResult, instanceMethod, type Method, methodName } from "./method.ts";
 
@@ -24,8 +24,9 @@ const jobsKey = Symbol("Quorate jobs");
 
 /**
  * Calls the method, with the `Term`, each time this process becomes the leader of `path`. The method must end when
- * `term.signal` aborts: the leadership was lost, or the application is shutting down. If it returns earlier, the
- * process stays the leader.
+ * `term.signal` aborts: the leadership was lost, or the application is shutting down. A shutdown keeps the
+ * leadership until the method has ended, for at most `drainTimeoutMs`. If the method returns earlier, the process stays
+ * the leader.
  *
  * If the method throws, the module logs the error, resigns, and contends again after a delay that doubles from 1 s to
  * 30 s.
@@ -38,15 +39,15 @@ const jobsKey = Symbol("Quorate jobs");
 export function RunAsLeader(path: string, options: LeaderLatchOptions = {}): MethodDecorator {
   return jobDecorator("RunAsLeader", path, (client, callback) => {
     const latch = new LeaderLatch(client, path, options);
+    const lead = async (term: Term): Promise<void> => {
+      await callback(term);
+      await term.ended;
+    };
     return async (signal) => {
-      for await (const term of latch.terms({ signal })) {
-        try {
-          await callback(term);
-        } catch (error) {
-          if (!term.signal.aborted) throw error;
-          // Throwing is the usual reaction to an aborted signal.
-          client.logger.debug(`leadership ${path}: the method failed after its term`, { error });
-        }
+      try {
+        for (;;) await latch.run(lead, { signal });
+      } catch (error) {
+        if (!drainOf(client).signal.aborted) throw error;
       }
     };
   });

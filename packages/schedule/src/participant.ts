@@ -5,6 +5,7 @@ import {
   type NodeLease,
   nodeName,
   pause,
+  RunningJob,
   ServerClock,
   statAt,
   timers,
@@ -232,12 +233,13 @@ export class Participant {
     const { runTimeoutMs } = settings;
     lease.assertHeld();
     const timeout = runTimeoutMs === undefined ? undefined : new RunTimeout(runTimeoutMs, lease.signal, path);
-    const running = invoke(callback, lease, { at: run.at, triggered: run.trigger !== undefined }, timeout);
-    if (timeout !== undefined) {
-      await Promise.race([running, timeout.expired]);
-      timeout.stop();
-      if (timeout.error !== undefined) return this.#endTimedOut(lease, session, run, running, timeout);
-    }
+    const job = new RunningJob();
+    const details = { at: run.at, triggered: run.trigger !== undefined };
+    const running = invoke((scheduled) => job.run(callback, scheduled), lease, details, timeout);
+    await Promise.race([running, timeout?.expired ?? running]);
+    job.end();
+    timeout?.stop();
+    if (timeout?.error !== undefined) return this.#endTimedOut(lease, session, run, running, timeout);
     return this.#end(lease, run, await running);
   }
 

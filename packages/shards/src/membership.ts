@@ -10,12 +10,13 @@ import {
   onceAborted,
   pause,
   pollWhileWaiting,
+  untilAborted,
   watchOnce,
 } from "@quorate/core/internal";
 import { ignoreNoNode, retryInSession, retryTransient } from "@quorate/core/recipe";
 import { decodePlan, encodeMember, type MemberInfo } from "./plan.ts";
 import { memberQueue, runPlanner } from "./planner.ts";
-import { aborted, type BaseJob, type Job, runShard, stopReason } from "./shard.ts";
+import { type BaseJob, type Job, runShard, stopReason } from "./shard.ts";
 
 /** The end of a membership after which the member does not join again. */
 export interface MembershipEnd {
@@ -98,7 +99,7 @@ class Membership {
       ),
     ];
     const stopReporting = this.#reportUnqueued();
-    await aborted(this.#leaving.signal);
+    await untilAborted(this.#leaving.signal);
     stopReporting();
     await this.#leave();
     gone.abort();

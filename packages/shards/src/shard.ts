@@ -8,6 +8,8 @@ import {
   pause,
   type SuspendedPolicy,
   timers,
+  untilAborted,
+  waitForCallback,
 } from "@quorate/core/internal";
 import { acquireLease, retryTransient, type WaitQueue } from "@quorate/core/recipe";
 
@@ -133,12 +135,9 @@ async function runCallback(job: Job, shard: HeldShard): Promise<void> {
   };
   void run();
   // Wait even if the callback has already returned: releasing the shard would only run it again.
-  await aborted(shard.signal);
-  await pause(drainTimeoutMs, ended.signal);
-  if (ended.signal.aborted) return;
-  client.logger.warn(
-    `the callback of shard ${shard.id} of ${path} did not stop within ${drainTimeoutMs} ms; releasing its lease`,
-  );
+  await untilAborted(shard.signal);
+  const subject = `shard ${shard.id} of ${path}`;
+  await waitForCallback({ ended: ended.signal, drainTimeoutMs, subject, logger: client.logger });
 }
 
 /**
@@ -172,12 +171,6 @@ async function runWithRestarts(
       while (!shard.signal.aborted && !shard.isHeld);
     }
   }
-}
-
-export function aborted(signal: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    onceAborted(signal, resolve);
-  });
 }
 
 export class HeldShard implements Shard {

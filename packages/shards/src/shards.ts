@@ -3,11 +3,11 @@ import { type Client, InvalidArgumentError } from "@quorate/core";
 import {
   checkClient,
   checkInteger,
-  checkNumber,
   checkOptions,
   defaultParticipantId,
   drainOf,
   invalidArgument,
+  resolveDrainTimeoutMs,
   type SuspendedPolicy,
   signalOptionNames,
   stoppable,
@@ -63,11 +63,11 @@ export class Shards {
     checkClient(client, context);
     validatePath(path, "shards");
     checkOptions(options, shardsOptions, context);
-    const { count, id = defaultParticipantId(), weight = 1, drainTimeoutMs = 30_000, onSuspended } = options;
+    const { count, id = defaultParticipantId(), weight = 1, onSuspended } = options;
     checkInteger("count", count, { min: 1, max: maxCount }, context);
     if (typeof id !== "string") throw invalidArgument("id", "a string", id, context);
     checkInteger("weight", weight, { min: 1, max: maxWeight }, context);
-    checkNumber("drainTimeoutMs", drainTimeoutMs, { min: 0, max: Number.POSITIVE_INFINITY }, context);
+    this.#drainTimeoutMs = resolveDrainTimeoutMs(options.drainTimeoutMs, context);
     this.#onSuspended = suspendedPolicy(onSuspended, context);
     this.#recovery = resolveRecovery(options, {}, id, context);
     this.path = path;
@@ -75,7 +75,6 @@ export class Shards {
     this.id = id;
     this.#client = client;
     this.#weight = weight;
-    this.#drainTimeoutMs = drainTimeoutMs;
   }
 
   /**

@@ -343,8 +343,9 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
 
   /**
    * Prepares for a shutdown: disables this client's registrations, and stops its queue consumers, schedules, shards and
-   * elections as if their own signals had aborted. Running jobs keep their leases and finish. All other calls keep
-   * working. A drain cannot be undone: later loops end without taking work, and later registrations are disabled.
+   * elections as if their own signals had aborted. Running jobs keep their leases and finish, as do the loops
+   * inside them. All other calls keep working. A drain cannot be undone: later top-level loops end without taking work,
+   * and later registrations are disabled.
    *
    * Resolves when the loops have ended and, if there was a registration, `minDurationMs` has passed. It also resolves
    * after `timeoutMs`, and when the client closes. A second call waits for the same drain, with its own options.

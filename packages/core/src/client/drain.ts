@@ -13,6 +13,7 @@ import type { Logger } from "../diagnostics/logger.ts";
 import { AbortedError } from "../errors/client-errors.ts";
 import { sharedState } from "../runtime/realm.ts";
 import { clampDelay, timers } from "../time/timers.ts";
+import { RunningJob } from "./running-job.ts";
 
 /** The options of `client.drain()`. */
 export interface DrainOptions {
@@ -85,43 +86,82 @@ export class Drain {
     };
   }
 
-  /** Runs a loop with a signal that aborts when the caller's signal does, or when the drain begins. */
+  /**
+   * Like `track()`, for a `register()` in flight, whose entry the drain has to disable. The drain waits only briefly,
+   * because the call may never get that far: it can wait for a connection, a health check or a free path.
+   */
+  trackRegistering(name: string): () => void {
+    const untrack = this.track(name);
+    let cancelTimer: (() => void) | undefined;
+    const remove = onceAborted(this.signal, () => {
+      cancelTimer = after(registeringWaitMs, untrack);
+    });
+    return () => {
+      remove();
+      cancelTimer?.();
+      untrack();
+    };
+  }
+
+  /** Runs a loop with a signal that aborts when the caller's signal does, or when the drain stops the loop. */
   async run<T>(name: string, signal: AbortSignal | undefined, loop: (signal: AbortSignal) => Promise<T>): Promise<T> {
     if (this.signal.aborted) await yieldToEventLoop();
     const stop = new AbortController();
-    const removers = [signal, this.signal].map((each) => onceAborted(each, () => stop.abort(each?.reason)));
-    const untrack = this.track(name);
+    const remove = onceAborted(signal, () => stop.abort(signal?.reason));
+    const leave = this.#addLoop(name, (reason) => stop.abort(reason));
     try {
       return await loop(stop.signal);
     } finally {
-      for (const remove of removers) remove();
-      untrack();
+      remove();
+      leave();
     }
   }
 
-  /** Like `stoppable()`, and the drain also ends the iteration. The drain waits for the caller's loop body. */
+  /**
+   * Like `stoppable()`, and the drain also ends the iteration. The drain waits for the caller's loop body, or until the
+   * generator calls `abandon`.
+   */
   iterate<T>(
     name: string,
     signal: AbortSignal | undefined,
-    generate: (signal: AbortSignal) => AsyncGenerator<T, void, undefined>,
+    generate: (signal: AbortSignal, abandon: () => void) => AsyncGenerator<T, void, undefined>,
   ): AsyncIterableIterator<T, void, undefined> {
-    return stoppable(signal, (stopped, stop) => this.#iterate(name, stop, () => generate(stopped)));
+    return stoppable(signal, (stopped, stop) => this.#iterate(name, stopped, stop, generate));
   }
 
   async *#iterate<T>(
     name: string,
+    stopped: AbortSignal,
     stop: (reason: unknown) => void,
-    generate: () => AsyncGenerator<T, void, undefined>,
+    generate: (signal: AbortSignal, abandon: () => void) => AsyncGenerator<T, void, undefined>,
   ): AsyncGenerator<T, void, undefined> {
-    if (this.signal.aborted) return await yieldToEventLoop();
-    const remove = onAbort(this.signal, () => stop(this.signal.reason));
-    const untrack = this.track(name);
+    const leave = this.#addLoop(name, stop);
     try {
-      yield* generate();
+      if (stopped.aborted) await yieldToEventLoop();
+      else yield* generate(stopped, leave);
     } finally {
-      remove();
-      untrack();
+      leave();
     }
+  }
+
+  /**
+   * Calls `stop` when the drain begins. A loop that a job has started is part of that job, and runs until the job ends.
+   *
+   * @returns a function to call when the loop has ended
+   */
+  #addLoop(name: string, stop: (reason: unknown) => void): () => void {
+    const job = RunningJob.current();
+    const untrack = this.track(name);
+    let cancelStop: (() => void) | undefined;
+    const remove = onceAborted(this.signal, () => {
+      if (job === undefined) stop(this.signal.reason);
+      else cancelStop = job.onceEnded(() => stop(this.signal.reason));
+    });
+    return () => {
+      remove();
+      cancelStop?.();
+      untrack();
+    };
   }
 
   /**
@@ -194,6 +234,9 @@ export class Drain {
 }
 
 const maxLoggedNames = 20;
+
+/** How long the drain waits for a `register()` in flight, in milliseconds. */
+const registeringWaitMs = 1_000;
 
 /** @returns a function that cancels the timer */
 function after(delayMs: number, callback: () => void): () => void {

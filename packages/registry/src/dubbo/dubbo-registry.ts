@@ -288,30 +288,22 @@ export class DubboRegistry implements AsyncDisposable {
     const { group, version, protocol } = selectorOf(options, this.#selector, context);
     if (options.address === undefined) await client.whenConnected(call);
     const address = options.address ?? localAddress(client);
-    const entry = providerEntry(
-      {
-        ...disabledIfDraining(client, options),
-        address,
-        group,
-        version,
-        protocol,
-        application: options.application ?? this.#application,
-      },
-      directory,
-      wallClockMs(),
-      "register",
-    );
-    const { id } = entry.instance;
+    const application = options.application ?? this.#application;
+    const provider = { ...options, address, group, version, protocol, application };
+    const timestamp = wallClockMs();
+    const currentEntry = () => providerEntry(disabledIfDraining(client, provider), directory, timestamp, "register");
+    const { id } = currentEntry().instance;
     if (this.#registrations.has(id)) {
       const message = `${id} is already registered through this registry: call update() to change it, or close it first`;
       throw new InvalidArgumentError(message, context);
     }
     this.#registrations.set(id, undefined);
     const forget = (): void => void this.#registrations.delete(id);
-    // A drain that begins now must wait for the entry, to disable it.
-    const untrack = drainOf(client).track(`registration ${directory}`);
+    const untrack = drainOf(client).trackRegistering(`registration ${directory}`);
     try {
       await this.#createDirectory(directory, options.acl, call);
+      // The drain may have begun meanwhile.
+      const entry = currentEntry();
       const node = await keepEntry(client, entry, call);
       const stopWatching = warnIfSkipped(client, this.#mappingLayout(options.name, {}), entry.instance);
       const registration = new DubboRegistration(client, entry, node, () => stopWatching().then(forget));

@@ -22,7 +22,7 @@ import { encodeInstance, type PayloadSchema, validPayload } from "../entry/entry
 import { isDubboPayload } from "../entry/java-payload.ts";
 import { type ServiceInstance, type ServiceType, serviceTypes, type UriSpec } from "../entry/service-instance.ts";
 import { parseUriSpec } from "../entry/uri.ts";
-import { disabledIfDraining, untilDisabled } from "./draining.ts";
+import { disabledIfDraining, disablingAdapter, untilDisabled } from "./draining.ts";
 import { DubboGuard } from "./dubbo-guard.ts";
 
 const modes: Record<ServiceType, KeepMode> = {
@@ -71,6 +71,7 @@ export class Registration<Payload = unknown> implements AsyncDisposable {
     const { acl, healthCheck, signal, timeoutMs, springCloud } = options;
     const instance = disabledIfDraining(client, requested);
     const entry = encodeInstance(instance, springCloud);
+    const disabled = encodeInstance({ ...instance, enabled: false }, springCloud);
     const guard = isDubboPayload(instance.payload) ? undefined : new DubboGuard(client, instance.path);
     const keepOptions = {
       mode: modes[instance.serviceType],
@@ -78,11 +79,10 @@ export class Registration<Payload = unknown> implements AsyncDisposable {
       timeoutMs,
       ...(acl !== undefined && { acl }),
       ...(healthCheck !== undefined && { healthCheck }),
-      [dataAdapter]: guard,
+      [dataAdapter]: disablingAdapter(client, entry, disabled, guard),
     };
     const keep = () => EphemeralNode.keep(client, instance.path, entry, keepOptions);
-    // A drain that begins now must wait for the entry, to disable it.
-    const untrack = drainOf(client).track(`registration ${instance.path}`);
+    const untrack = drainOf(client).trackRegistering(`registration ${instance.path}`);
     try {
       const node = await (guard === undefined ? keep() : guard.admit(signal, keep));
       return new Registration(client, node, instance, options, onClose);

@@ -11,6 +11,7 @@ import {
   drainOf,
   Format,
   invalidArgument,
+  RunningJob,
   requireCapability,
   suspendedPolicy,
   validatePath,
@@ -194,16 +195,32 @@ export class Queue<Value = unknown, Input = Value> {
    */
   consume(options: ConsumeOptions = {}): AsyncIterableIterator<QueueItem<Value>, void, undefined> {
     checkOptions(options, callOptionNames, { op: "consume", path: this.path });
+    let job: RunningJob | undefined;
     const items = drainOf(this.#client).iterate(`queue ${this.path}`, options.signal, (signal) =>
       this.#items(signal, options.timeoutMs),
     );
     // The iteration drops an item that arrives after an abort, so only this outermost step knows that the caller
     // receives it.
     const delivered: AsyncIterableIterator<QueueItem<Value>, void, undefined> = {
-      ...items,
       next: async () => {
+        job?.end();
         const result = await items.next();
-        return result.done === true ? result : { done: false, value: LeasedItem.deliver(result.value) };
+        if (result.done === true) return result;
+        const item = LeasedItem.deliver(result.value);
+        const body = new RunningJob();
+        job = body;
+        return {
+          done: false,
+          // The loop reads this in its own asynchronous context, which `next()` shares with the loop's caller.
+          get value() {
+            body.enter();
+            return item;
+          },
+        };
+      },
+      return: async () => {
+        job?.end();
+        return (await items.return?.()) ?? { done: true, value: undefined };
       },
       [Symbol.asyncIterator]: () => delivered,
     };

@@ -1,5 +1,13 @@
 import { ClosedError, LeaseLostError, TimeoutError } from "@quorate/core";
-import { backoffMs, describeError, onceAborted, pause, timers, transientBackoffMs } from "@quorate/core/internal";
+import {
+  backoffMs,
+  describeError,
+  onceAborted,
+  pause,
+  RunningJob,
+  timers,
+  transientBackoffMs,
+} from "@quorate/core/internal";
 import { isPermanentError } from "@quorate/core/recipe";
 import { Consumer, type ConsumerParts } from "./consumer.ts";
 import { maxReasonLength } from "./details.ts";
@@ -62,8 +70,9 @@ export class Worker<Value> {
       try {
         const item = await consumer.next(signal);
         if (signal.aborted) return await item[Symbol.asyncDispose]();
-        running = this.#call(item);
-        await this.#supervise(item, running);
+        const job = new RunningJob();
+        running = this.#call(item, job);
+        await this.#supervise(item, job, running);
         failures = 0;
       } catch (error) {
         this.#onClaimError(error);
@@ -73,11 +82,11 @@ export class Worker<Value> {
   }
 
   /** Resolves when the callback and its own calls of `ack()` and `deadLetter()` have settled. */
-  async #call(item: LeasedItem<Value>): Promise<Failure | undefined> {
+  async #call(item: LeasedItem<Value>, job: RunningJob): Promise<Failure | undefined> {
     this.#gate.remember(item);
     // In a promise of its own, so that an async context that the callback enters does not reach the slot's next item.
     const failure = await Promise.resolve(LeasedItem.deliver(item, { tracksCalls: true }))
-      .then(this.#callback)
+      .then((delivered) => job.run(this.#callback, delivered))
       .then(noFailure, (error: unknown) => ({ error }));
     const failed = await LeasedItem.failedCall(item);
     if (failure !== undefined || failed === undefined || failed.error instanceof LeaseLostError) return failure;
@@ -87,8 +96,9 @@ export class Worker<Value> {
     return undefined;
   }
 
-  async #supervise(item: LeasedItem<Value>, running: Promise<Failure | undefined>): Promise<void> {
+  async #supervise(item: LeasedItem<Value>, job: RunningJob, running: Promise<Failure | undefined>): Promise<void> {
     const result = await this.#withTimeout(running);
+    job.end();
     if (result !== "timeout") return this.#end(item, result);
 
     const path = this.#parts.layout.root;

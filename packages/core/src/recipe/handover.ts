@@ -1,0 +1,39 @@
+/**
+ * The rule for a voluntary stop of a leader or a shard: the callback is asked to stop, and the lease is held until it
+ * has, or for `drainTimeoutMs`. So the next holder does not overlap it, and its last fenced write is accepted.
+ *
+ * @module
+ */
+
+import { checkNumber } from "../arguments/ranges.ts";
+import { pause } from "../async/abort.ts";
+import type { ErrorContext } from "../async/deadline.ts";
+import type { Logger } from "../diagnostics/logger.ts";
+
+/** @throws InvalidArgumentError */
+export function resolveDrainTimeoutMs(given: number | undefined, context: ErrorContext): number {
+  const drainTimeoutMs = given === undefined ? 30_000 : given;
+  checkNumber("drainTimeoutMs", drainTimeoutMs, { min: 0, max: Number.POSITIVE_INFINITY }, context);
+  return drainTimeoutMs;
+}
+
+interface Handover {
+  /** Aborts when the callback has ended. */
+  readonly ended: AbortSignal;
+  readonly drainTimeoutMs: number;
+  /** Names the lease in the warning, such as `shard 3 of /shards`. */
+  readonly subject: string;
+  readonly logger: Logger;
+}
+
+/**
+ * Call it when a callback has been asked to stop. Resolves when the lease may be released.
+ *
+ * @returns whether the callback has ended
+ */
+export async function waitForCallback({ ended, drainTimeoutMs, subject, logger }: Handover): Promise<boolean> {
+  await pause(drainTimeoutMs, ended);
+  if (ended.aborted) return true;
+  logger.warn(`the callback of ${subject} did not stop within ${drainTimeoutMs} ms; releasing its lease`);
+  return false;
+}
