@@ -344,6 +344,7 @@ const projects: readonly TestProjectInlineConfiguration[] = [
       ...ownEnsembles,
       name: "processes",
       include: ["test/processes/**/*.test.ts"],
+      globalSetup: ["test/command/support/build.ts"],
       testTimeout: 300_000,
       hookTimeout: 120_000,
     },
