@@ -346,6 +346,7 @@ describe.for([ServiceRegistry, DubboRegistry].map((Registry) => ({ name: Registr
         register(client, { healthCheck }).catch(() => {});
         await sleep(100);
         expect([await secondsOf(client.drain()), logs]).toEqual([1, []]);
+        expect(await secondsOf(client.drain({ minDurationMs: 5_000 }))).toBe(4);
       }),
     );
 

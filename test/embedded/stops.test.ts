@@ -356,6 +356,17 @@ describe.for(table.filter(({ isDone }) => isDone))("while a job of $name runs", 
   );
 
   test(
+    "drain() of the job's own second client ends the loops of that client",
+    virtual(async ({ open, warnings }) => {
+      const [client, second] = [await open(), await open()];
+      let drained: Promise<unknown> | undefined;
+      await startJob(client, () => void (drained = Promise.all([lead(second), second.drain({ timeoutMs: 1_000 })])));
+      await drained;
+      expect(warnings).toEqual([]);
+    }),
+  );
+
+  test(
     "drain() ends a loop that the job did not await when the job ends",
     virtual(async ({ open, warnings }) => {
       const client = await open();
@@ -392,8 +403,36 @@ test(
     await until(() => latch.isLeader);
     stop.abort();
     await sleep(1_000);
-    expect(latch.isLeader).toBe(true);
+    const observer = new LeaderLatch(other, "/work");
+    expect(await observer.leader()).toBeDefined();
     await latch.resign();
-    expect([latch.isLeader, await new LeaderLatch(other, "/work").leader()]).toEqual([false, undefined]);
+    expect(await observer.leader()).toBeUndefined();
   }),
 );
+
+test(
+  "drain() ends a callback that loops while isLeader is true",
+  virtual(async ({ open, warnings }) => {
+    const client = await open();
+    const latch = new LeaderLatch(client, "/work");
+    const leading = latch.run(async () => {
+      while (latch.isLeader) await sleep(100);
+    });
+    await until(() => latch.isLeader);
+    await Promise.all([client.drain(), leading]);
+    expect(warnings).toEqual([]);
+  }),
+);
+
+test("a stopped leader whose callback hangs leaves no timer that keeps the process alive", async () => {
+  const activeTimers = (): number => process.getActiveResourcesInfo().filter((name) => name === "Timeout").length;
+  await using server = await EmbeddedServer.start();
+  await using client = await connect(server.connectString);
+  const stop = new AbortController();
+  const terms = new LeaderLatch(client, "/work").terms({ signal: stop.signal });
+  await terms.next();
+  const before = activeTimers();
+  stop.abort();
+  expect(activeTimers()).toBe(before);
+  await terms.return?.();
+});

@@ -122,10 +122,10 @@ export class LeaderLatch {
 
   /**
    * Whether this latch is the leader now. It checks the clock, so it is correct even after a blocked event loop. It
-   * stays true while a latch that stops waits for its callback, so end a loop by `term.signal` instead.
+   * is false as soon as `term.signal` aborts, although a latch that stops holds its lease until the callback ends.
    */
   get isLeader(): boolean {
-    return this.#term !== undefined && this.#term.isHeld;
+    return this.#term !== undefined && this.#term.isHeld && !this.#term.isLost;
   }
 
   /**
@@ -286,7 +286,7 @@ export class LeaderLatch {
     const handOver = async (): Promise<void> => {
       term.requestStop(stop.reason);
       const handover = { ended: ended.signal, drainTimeoutMs: this.#drainTimeoutMs, subject: this.#subject };
-      if (await waitForCallback({ ...handover, logger: this.#client.logger })) return;
+      if (await waitForCallback({ ...handover, logger: this.#client.logger, ref: false })) return;
       await term[Symbol.asyncDispose]();
       abandon();
     };

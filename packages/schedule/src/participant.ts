@@ -1,6 +1,7 @@
 import type { Client, Session, Stat } from "@quorate/core";
 import {
   cleanupTimeoutMs,
+  drainOf,
   elapsedSince,
   type NodeLease,
   nodeName,
@@ -233,7 +234,7 @@ export class Participant {
     const { runTimeoutMs } = settings;
     lease.assertHeld();
     const timeout = runTimeoutMs === undefined ? undefined : new RunTimeout(runTimeoutMs, lease.signal, path);
-    const job = new RunningJob();
+    const job = new RunningJob(drainOf(this.#job.client));
     const details = { at: run.at, triggered: run.trigger !== undefined };
     const running = invoke((scheduled) => job.run(callback, scheduled), lease, details, timeout);
     await Promise.race([running, timeout?.expired ?? running]);

@@ -137,7 +137,7 @@ async function runCallback(job: Job, shard: HeldShard): Promise<void> {
   // Wait even if the callback has already returned: releasing the shard would only run it again.
   await untilAborted(shard.signal);
   const subject = `shard ${shard.id} of ${path}`;
-  await waitForCallback({ ended: ended.signal, drainTimeoutMs, subject, logger: client.logger });
+  await waitForCallback({ ended: ended.signal, drainTimeoutMs, subject, logger: client.logger, ref: true });
 }
 
 /**

@@ -60,6 +60,8 @@ export class Drain {
   readonly #running = new Set<{ readonly name: string }>();
   /** Each pending `drain()` call checks whether it can resolve. */
   readonly #checks = new Set<() => void>();
+  /** The jobs that began the drain. A job that drains a client of its own means to stop that client's loops. */
+  #callers: readonly RunningJob[] = [];
   #startedAt = 0;
   #hadRegistration = false;
 
@@ -94,7 +96,11 @@ export class Drain {
     const untrack = this.track(name);
     let cancelTimer: (() => void) | undefined;
     const remove = onceAborted(this.signal, () => {
-      cancelTimer = after(registeringWaitMs, untrack);
+      cancelTimer = after(registeringWaitMs, () => {
+        // The entry may exist, with its response still in flight.
+        this.#hadRegistration = true;
+        untrack();
+      });
     });
     return () => {
       remove();
@@ -150,12 +156,12 @@ export class Drain {
    * @returns a function to call when the loop has ended
    */
   #addLoop(name: string, stop: (reason: unknown) => void): () => void {
-    const job = RunningJob.current();
+    const jobs = RunningJob.enclosing();
     const untrack = this.track(name);
     let cancelStop: (() => void) | undefined;
     const remove = onceAborted(this.signal, () => {
-      if (job === undefined) stop(this.signal.reason);
-      else cancelStop = job.onceEnded(() => stop(this.signal.reason));
+      const protecting = jobs.filter((job) => job.drain === this || !this.#callers.includes(job));
+      cancelStop = RunningJob.onceEnded(protecting, () => stop(this.signal.reason));
     });
     return () => {
       remove();
@@ -193,7 +199,10 @@ export class Drain {
       checkNumber("minDurationMs", minDurationMs, { min: 0, max: Number.MAX_SAFE_INTEGER }, context);
       if (signal?.aborted) throw aborted(signal, { ...context, outcome: () => "not-applied" });
       if (closing.aborted) return resolve();
-      if (!this.signal.aborted) this.#startedAt = timers.performance.now();
+      if (!this.signal.aborted) {
+        this.#startedAt = timers.performance.now();
+        this.#callers = RunningJob.enclosing();
+      }
 
       const remainingMs = this.#startedAt + minDurationMs - timers.performance.now();
       let isLongEnough = remainingMs <= 0;

@@ -1,8 +1,7 @@
 import { AsyncLocalStorage } from "node:async_hooks";
-import { noop } from "../runtime/noop.ts";
 import { sharedState } from "../runtime/realm.ts";
 
-const current = sharedState("running-job", () => new AsyncLocalStorage<RunningJob>());
+const context = sharedState("running-jobs", () => new AsyncLocalStorage<readonly RunningJob[]>());
 
 /**
  * Work that counts as done when its code ends: the processing of a queue item, or a scheduled run. `client.drain()`
@@ -10,53 +9,49 @@ const current = sharedState("running-job", () => new AsyncLocalStorage<RunningJo
  * for success.
  */
 export class RunningJob {
-  /** The job whose code started this one. */
-  readonly #outer = RunningJob.current();
+  /** The drain of the job's client. */
+  readonly drain: object;
   #hasEnded = false;
   #listeners: Set<() => void> | undefined;
 
-  /** The innermost job of the asynchronous context that has not ended. */
-  static current(): RunningJob | undefined {
-    const job = current.getStore();
-    return job && job.#running;
+  constructor(drain: object) {
+    this.drain = drain;
+  }
+
+  /** The jobs of the asynchronous context that have not ended, outermost first. */
+  static enclosing(): readonly RunningJob[] {
+    return context.getStore()?.filter((job) => !job.#hasEnded) ?? [];
+  }
+
+  /**
+   * Calls `listener` once all these jobs have ended, or immediately if they have.
+   *
+   * @returns a function that cancels the call
+   */
+  static onceEnded(jobs: readonly RunningJob[], listener: () => void): () => void {
+    const check = (): void => {
+      if (jobs.every((job) => job.#hasEnded)) listener();
+    };
+    for (const job of jobs) if (!job.#hasEnded) job.#listeners = (job.#listeners ?? new Set()).add(check);
+    check();
+    return () => {
+      for (const job of jobs) job.#listeners?.delete(check);
+    };
   }
 
   /** Calls `callback` as the job's code. */
   run<Argument, T>(callback: (argument: Argument) => T, argument: Argument): T {
-    return current.run(this, callback, argument);
+    return context.run([...RunningJob.enclosing(), this], callback, argument);
   }
 
   /** Makes the rest of the calling function the job's code. For a loop body, which is not a callback. */
   enter(): void {
-    current.enterWith(this);
+    context.enterWith([...RunningJob.enclosing().filter((job) => job !== this), this]);
   }
 
   end(): void {
     this.#hasEnded = true;
     for (const listener of this.#listeners ?? []) listener();
     this.#listeners = undefined;
-  }
-
-  /**
-   * Calls `listener` once this job and all jobs around it have ended, or immediately if they have.
-   *
-   * @returns a function that cancels the call
-   */
-  onceEnded(listener: () => void): () => void {
-    const job = this.#running;
-    if (job === undefined) {
-      listener();
-      return noop;
-    }
-    let cancel = (): void => void job.#listeners?.delete(onEnd);
-    const onEnd = (): void => {
-      cancel = job.onceEnded(listener);
-    };
-    job.#listeners = (job.#listeners ?? new Set()).add(onEnd);
-    return () => cancel();
-  }
-
-  get #running(): RunningJob | undefined {
-    return this.#hasEnded ? this.#outer && this.#outer.#running : this;
   }
 }

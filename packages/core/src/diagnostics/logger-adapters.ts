@@ -54,11 +54,12 @@ function adapt(logger: Methods, toArguments: (message: string, details?: object)
 
 /**
  * An unknown logger may lose the error: a wrapper of pino drops a second argument, or writes `{ error }` as `{}`. The
- * message therefore ends with the reason, in which a placeholder such as `%o` must not consume the details.
+ * message therefore ends with the reason, in which a placeholder such as `%o` must not print the details.
+ * `%c3` stays as it is, because it may be part of a URL.
  */
 function genericArguments(message: string, details?: object): unknown[] {
   if (details === undefined) return [message];
-  return [message + formatReason(message, details).replace(/%(?=[%cdfijoOs])/g, "%%"), details];
+  return [message + formatReason(message, details).replace(/%(?=[ijoOs])/g, "%%"), details];
 }
 
 /** Nest treats a further argument as a context, a stack or another message, depending on its shape. */

@@ -6,9 +6,10 @@
  */
 
 import { checkNumber } from "../arguments/ranges.ts";
-import { pause } from "../async/abort.ts";
+import { onceAborted } from "../async/abort.ts";
 import type { ErrorContext } from "../async/deadline.ts";
 import type { Logger } from "../diagnostics/logger.ts";
+import { clampDelay, timers } from "../time/timers.ts";
 
 /** @throws InvalidArgumentError */
 export function resolveDrainTimeoutMs(given: number | undefined, context: ErrorContext): number {
@@ -24,6 +25,8 @@ interface Handover {
   /** Names the lease in the warning, such as `shard 3 of /shards`. */
   readonly subject: string;
   readonly logger: Logger;
+  /** Whether the wait keeps the process alive after its client has closed. */
+  readonly ref: boolean;
 }
 
 /**
@@ -31,9 +34,16 @@ interface Handover {
  *
  * @returns whether the callback has ended
  */
-export async function waitForCallback({ ended, drainTimeoutMs, subject, logger }: Handover): Promise<boolean> {
-  await pause(drainTimeoutMs, ended);
-  if (ended.aborted) return true;
-  logger.warn(`the callback of ${subject} did not stop within ${drainTimeoutMs} ms; releasing its lease`);
-  return false;
+export function waitForCallback({ ended, drainTimeoutMs, subject, logger, ref }: Handover): Promise<boolean> {
+  return new Promise((resolve) => {
+    const timer = timers.setTimeout(() => {
+      logger.warn(`the callback of ${subject} did not stop within ${drainTimeoutMs} ms; releasing its lease`);
+      resolve(false);
+    }, clampDelay(drainTimeoutMs));
+    if (!ref) timer.unref();
+    onceAborted(ended, () => {
+      timers.clearTimeout(timer);
+      resolve(true);
+    });
+  });
 }

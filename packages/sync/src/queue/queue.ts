@@ -196,7 +196,8 @@ export class Queue<Value = unknown, Input = Value> {
   consume(options: ConsumeOptions = {}): AsyncIterableIterator<QueueItem<Value>, void, undefined> {
     checkOptions(options, callOptionNames, { op: "consume", path: this.path });
     let job: RunningJob | undefined;
-    const items = drainOf(this.#client).iterate(`queue ${this.path}`, options.signal, (signal) =>
+    const drain = drainOf(this.#client);
+    const items = drain.iterate(`queue ${this.path}`, options.signal, (signal) =>
       this.#items(signal, options.timeoutMs),
     );
     // The iteration drops an item that arrives after an abort, so only this outermost step knows that the caller
@@ -207,7 +208,7 @@ export class Queue<Value = unknown, Input = Value> {
         const result = await items.next();
         if (result.done === true) return result;
         const item = LeasedItem.deliver(result.value);
-        const body = new RunningJob();
+        const body = new RunningJob(drain);
         job = body;
         return {
           done: false,

@@ -2,6 +2,7 @@ import { ClosedError, LeaseLostError, TimeoutError } from "@quorate/core";
 import {
   backoffMs,
   describeError,
+  drainOf,
   onceAborted,
   pause,
   RunningJob,
@@ -70,7 +71,7 @@ export class Worker<Value> {
       try {
         const item = await consumer.next(signal);
         if (signal.aborted) return await item[Symbol.asyncDispose]();
-        const job = new RunningJob();
+        const job = new RunningJob(drainOf(this.#parts.client));
         running = this.#call(item, job);
         await this.#supervise(item, job, running);
         failures = 0;
