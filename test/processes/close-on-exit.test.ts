@@ -101,6 +101,8 @@ describe("on the embedded server", () => {
     ["reject", { added: "earlier", ending: "exit" }, 9],
     ["exit", { added: "earlier", emitReset: "after" }, 7],
     ["exit", { added: "just before the exit", emitReset: "before" }, 7],
+    ["exit", { added: "earlier", replacesEmit: true }, 7],
+    ["throw", { added: "earlier", replacesEmit: true }, 1],
   ] as const)("the ending %s frees two clients' locks after the exit listener %j", async (ending, listener, status) => {
     const path = await ownPath(client);
     await using holder = await startHolder({ servers, path, ending, listener, clients: 2 });

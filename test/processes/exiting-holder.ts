@@ -26,6 +26,8 @@ export interface Scenario {
     readonly ending?: "throw" | "exit";
     /** When `process.emit` is reset to its first value, as the package signal-exit does. */
     readonly emitReset?: "before" | "after";
+    /** Runs it as signal-exit does: from a replacement of `process.emit`, after the ordinary listeners. */
+    readonly replacesEmit?: boolean;
   };
   /** Whether a lease's abort listener calls `process.exit(9)`. */
   readonly exitsOnAbort?: boolean;
@@ -51,13 +53,21 @@ function setDefaultCa(certificates: string[] | undefined): void {
   (tls as unknown as { setDefaultCACertificates(certificates: string[]): void }).setDefaultCACertificates(certificates);
 }
 
-function addListener({ ending: listenerEnding, emitReset }: NonNullable<Scenario["listener"]>): void {
+function addListener({ ending: listenerEnding, emitReset, replacesEmit }: NonNullable<Scenario["listener"]>): void {
   if (emitReset === "before") Reflect.set(process, "emit", firstEmit);
-  process.on("exit", () => {
+  const listener = (): void => {
     print(signals.some(({ aborted }) => aborted) ? "listener without the lock" : "listener with the lock");
     if (listenerEnding === "throw") throw new Error("a faulty exit listener");
     if (listenerEnding === "exit") process.exit(9);
-  });
+  };
+  if (replacesEmit === true) {
+    process.on("SIGHUP", () => {});
+    Reflect.set(process, "emit", (...args: unknown[]): unknown => {
+      const result: unknown = Reflect.apply(firstEmit as () => unknown, process, args);
+      if (args[0] === "exit") listener();
+      return result;
+    });
+  } else process.on("exit", listener);
   if (emitReset === "after") Reflect.set(process, "emit", firstEmit);
 }
 

@@ -46,6 +46,8 @@ export function afterExitListeners(action: () => void): () => void {
   const seen = new WeakSet<object>([fallback]);
 
   function onNewListener(event: string | symbol, listener: object): void {
+    // signal-exit adds its signal listeners, then replaces the wrapper, and runs its callbacks after all listeners.
+    queueMicrotask(() => isActive && wrapEmit());
     if (event !== "exit") return;
     wrapEmit();
     // Once for each listener, because its owner may also keep it last, and the two would alternate forever.
