@@ -55,26 +55,29 @@ describe("the compiled application in a child process", () => {
     expect(await observer.children("/")).toContainEqual(expect.stringMatching(/^shutdown-/));
   });
 
-  test("SIGTERM ends the process while a caller keeps using its keep-alive connection", async () => {
-    const lease = await new Mutex(observer, "/locks/order-7").acquire();
-    const agent = new Agent({ keepAlive: true });
-    const confirm = async (): Promise<number | undefined> => {
-      const [response] = await once(request(`${url}/orders/7`, { method: "POST", agent }).end(), "response");
-      await once(response.resume(), "end");
-      return response.statusCode;
-    };
-    const status = confirm();
-    await eventually(() => expect(contenders("/locks/order-7")).toHaveLength(2));
+  test.each(["SIGTERM", "SIGINT"] as const)(
+    "%s ends the process despite a busy keep-alive connection",
+    async (signal) => {
+      const lease = await new Mutex(observer, "/locks/order-7").acquire();
+      const agent = new Agent({ keepAlive: true });
+      const confirm = async (): Promise<number | undefined> => {
+        const [response] = await once(request(`${url}/orders/7`, { method: "POST", agent }).end(), "response");
+        await once(response.resume(), "end");
+        return response.statusCode;
+      };
+      const status = confirm();
+      await eventually(() => expect(contenders("/locks/order-7")).toHaveLength(2));
 
-    child.kill("SIGTERM");
-    await eventually(() => expect(connectOnce()).rejects.toMatchObject({ code: "ECONNREFUSED" }));
-    await lease.release();
+      child.kill(signal);
+      await eventually(() => expect(connectOnce()).rejects.toMatchObject({ code: "ECONNREFUSED" }));
+      await lease.release();
 
-    expect(await status).toBe(201);
-    await eventually(() => expect(confirm()).rejects.toMatchObject({ code: "ECONNREFUSED" }));
-    expect(await exited).toEqual([null, "SIGTERM"]);
-    expect(output).not.toMatch(/(WARN|ERROR) \[Quorate\]/);
-  });
+      expect(await status).toBe(201);
+      await eventually(() => expect(confirm()).rejects.toMatchObject({ code: "ECONNREFUSED" }));
+      expect(await exited).toEqual([null, signal]);
+      expect(output).not.toMatch(/(WARN|ERROR) \[Quorate\]/);
+    },
+  );
 
   test("leadership, the schedule and the lock resume after a session expiry", async () => {
     const [{ sessionId }] = contenders("/leaders/reports");

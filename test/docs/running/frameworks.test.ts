@@ -43,12 +43,13 @@ async function isListening(port: number): Promise<boolean> {
 }
 
 test.concurrent.for([
-  { name: "NestJS", lockPath: "/locks/order-1" },
-  { name: "Fastify", lockPath: "/locks/ledger" },
-  { name: "Express", lockPath: "/locks/ledger" },
+  { name: "NestJS", signal: "SIGTERM", lockPath: "/locks/order-1" },
+  { name: "NestJS", signal: "SIGINT", lockPath: "/locks/order-1" },
+  { name: "Fastify", signal: "SIGTERM", lockPath: "/locks/ledger" },
+  { name: "Express", signal: "SIGTERM", lockPath: "/locks/ledger" },
 ] as const)(
-  "the $name sample exits with code 0 if requests on keep-alive connections are in flight when the drain ends",
-  async ({ name, lockPath }, { expect: expectHere }) => {
+  "the $name sample exits with code 0 after $signal if requests on keep-alive connections are in flight when the drain ends",
+  async ({ name, signal, lockPath }, { expect: expectHere }) => {
     await using stage = await Stage.open();
     // The requests wait for the lock during the whole drain.
     await using running = await samples.start(name, stage.server.connectString, (code) =>
@@ -62,7 +63,7 @@ test.concurrent.for([
     responses.catch(() => {});
     await stage.hasEphemerals(`${lockPath}/`, 2);
 
-    running.kill("SIGTERM");
+    running.kill(signal);
     await eventually(async () => !(await isListening(port)));
     await lease.release();
 
