@@ -106,6 +106,18 @@ describe("start-up", () => {
 });
 
 describe("shutdown", () => {
+  test("a job whose client the application closes logs that it has stopped, without a reason", async () => {
+    class Leader {
+      @RunAsLeader("/leader")
+      lead() {}
+    }
+    const app = await start({ providers: [Leader] });
+    await app.get(Client).close();
+    await eventually(() => expect(logged).toHaveLength(1));
+    expect(logged).toEqual(["Leader.lead stopped: the client is closed"]);
+    await app.close();
+  });
+
   test("jobs stop before, and the client closes after, the shutdown hooks of all modules", async () => {
     const seen: string[] = [];
     @Injectable()
@@ -243,8 +255,8 @@ describe("shutdown", () => {
       expect(events).toEqual(["start /other", "end /other", "start /lock", "end /lock", ...closes]);
     });
 
-    test("close() waits for a call that an earlier hook started and did not await", async () => {
-      const { app, ledger } = await open();
+    test.each([10_000, 0])("close() waits for an earlier hook's call with shutdownTimeoutMs %i", async (timeoutMs) => {
+      const { app, ledger } = await open({ shutdownTimeoutMs: timeoutMs });
       let flushed: Promise<void> | undefined;
       Object.assign(ledger, { beforeApplicationShutdown: () => void (flushed = ledger.write()) });
       work.open();

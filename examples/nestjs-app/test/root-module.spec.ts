@@ -4,6 +4,7 @@ import { Test } from "@nestjs/testing";
 import { Client } from "@quorate/core";
 import { Mutex } from "@quorate/lock";
 import { currentLease, QuorateHealthIndicator, QuorateModule, RunAsLeader, WithLock } from "@quorate/nestjs";
+import { Queue } from "@quorate/sync";
 import { AppModule } from "../src/app.module";
 import { observer, quorate, server } from "./support";
 
@@ -74,6 +75,26 @@ test("under forTesting(), the root module's client throws an error that names th
   } finally {
     await app.close();
   }
+});
+
+test("under forTesting(), a provider can construct recipes, and drain and close the client in a hook", async () => {
+  @Injectable()
+  class Mailer {
+    readonly recipes: object[];
+
+    constructor(readonly client: Client) {
+      this.recipes = [new Queue(client, "/mail"), new Mutex(client, "/lock", { lockDelayMs: 1_000 })];
+    }
+
+    async onApplicationShutdown() {
+      await this.client.drain();
+      await this.client.close();
+    }
+  }
+  const imports = [rootWith(quorate()), QuorateModule.forTesting()];
+  const app = await (await Test.createTestingModule({ imports, providers: [Mailer] }).compile()).init();
+  await expect(app.get(Mailer).client.close()).resolves.toBeUndefined();
+  await expect(app.close()).resolves.toBeUndefined();
 });
 
 test("useMocker() does not stop forRoot() from connecting", async () => {

@@ -139,6 +139,7 @@ function withRestarts(name: string, client: Client, attempt: Job["run"]): Job["r
       }
     }
     if (signal.aborted || client.state !== "closed") return;
-    client.logger.error(`${name} stopped: the client is closed`, { error: await client.closed });
+    const error = await client.closed;
+    client.logger.error(`${name} stopped: the client is closed`, error && { error });
   };
 }

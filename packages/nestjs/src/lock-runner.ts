@@ -99,14 +99,15 @@ export class LockRunner {
    * Waits up to `timeoutMs` for the running methods and their nested calls. Meanwhile it rejects other calls with
    * AbortedError, because a timer could otherwise keep some method running until the timeout.
    *
-   * @param graceMs how long a call that is already waiting may still wait, if a shutdown hook may have started it
+   * @param graceMs how long a call that is already waiting may still wait, if a shutdown hook may have started it. Such
+   *   a call extends a shorter `timeoutMs`.
    */
   async finish(timeoutMs: number, graceMs = 0): Promise<void> {
     this.#isFinishing = true;
-    for (const waiter of this.#waiters) {
-      if (!waiter.isNested) abortAfter(waiter, waiter.startedInShutdown ? graceMs : 0);
-    }
-    await this.calls.waitForAll(timeoutMs);
+    const waiters = [...this.#waiters].filter(({ isNested }) => !isNested);
+    for (const waiter of waiters) abortAfter(waiter, waiter.startedInShutdown ? graceMs : 0);
+    const hasGrace = waiters.some(({ startedInShutdown }) => startedInShutdown);
+    await this.calls.waitForAll(hasGrace ? Math.max(timeoutMs, graceMs) : timeoutMs);
     this.abortWaiting();
     this.#isFinishing = false;
   }

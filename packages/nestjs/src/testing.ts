@@ -1,6 +1,6 @@
 /** What `QuorateModule.forTesting()` changes in an application, also in one that imports `forRoot()`. */
 import type { ModulesContainer } from "@nestjs/core";
-import { Client, UnsupportedError } from "@quorate/core";
+import { Client, UnsupportedError, wireDriver } from "@quorate/core";
 import { countProviders } from "./container.ts";
 import { localLocks } from "./local-locks.ts";
 import { LockRunner } from "./lock-runner.ts";
@@ -25,11 +25,25 @@ export function localRunnerOf(modules: ModulesContainer): LockRunner {
 }
 
 /**
- * Lets Nest create the providers that inject the `Client`. Its state is `closed`, and its methods throw
- * UnsupportedError.
+ * Lets Nest create and shut down the providers that inject the `Client`. Its state is `closed`, and its methods throw
+ * UnsupportedError, except those that stop it.
  */
 export function placeholderClient(): Client {
-  const client = { state: "closed", readOnly: false, logger: defaultLogger() };
+  const { name: driverName, capabilities } = wireDriver();
+  const stop = (): Promise<void> => Promise.resolve();
+  const client = {
+    state: "closed",
+    readOnly: false,
+    logger: defaultLogger(),
+    // The constructors of recipes check these.
+    driverName,
+    capabilities,
+    serverVersion: undefined,
+    isClickHouseKeeper: false,
+    drain: stop,
+    close: stop,
+    [Symbol.asyncDispose]: stop,
+  };
   const define = (op: string, isMethod: boolean): void => {
     const fail = (): never => {
       const message = `client.${op} requires a server, but QuorateModule.forTesting() does not connect: override the Client provider, or use forRoot() alone with an EmbeddedServer`;
