@@ -222,10 +222,23 @@ describe("shutdown", () => {
       await eventually(() => expect(events).toEqual(["start /lock"]));
       const closed = app.close();
       await finishing();
-      const late = ledger.write("/free").catch((error: Error) => error.name);
+      const late = ledger.write().catch((error: Error) => error.name);
       work.open();
       await Promise.all([running, closed]);
       expect([await late, events, logged]).toEqual(["AbortedError", ["start /lock", "end /lock", ...closes], []]);
+    });
+
+    test("close() lets a job that a hook awaits call its second locked method", async () => {
+      const { app, ledger, finishing } = await open();
+      const job = ledger.write("/debit").then(() => ledger.write("/credit"));
+      Object.assign(ledger, { onApplicationShutdown: () => job });
+      await eventually(() => expect(events).toEqual(["start /debit"]));
+      const closed = app.close();
+      await finishing();
+      const concurrent = ledger.write("/free");
+      work.open();
+      await Promise.all([job, concurrent, closed]);
+      expect(events).toEqual(expect.arrayContaining(["end /credit", "end /free"]));
     });
 
     test("close() waits for the method of a request whose caller has disconnected", async () => {

@@ -38,6 +38,7 @@ interface Hold {
 /** A call that does not have its lock yet. */
 interface Waiter {
   readonly controller: AbortController;
+  readonly path: string;
   /** Whether a running method with `@WithLock()` made the call, with any path. */
   readonly isNested: boolean;
   readonly startedInShutdown: boolean;
@@ -70,7 +71,10 @@ export class LockRunner {
   readonly #waiters = new Set<Waiter>();
   readonly #abandoned = new AbortController();
   #maxWaitMs: number | undefined;
-  #isFinishing = false;
+  /** The holds of the methods that are running. */
+  readonly #holds = new Set<Hold>();
+  /** Set during `finish()`. */
+  #graceMs: number | undefined;
 
   constructor(createLock: LockFactory, logger: Pick<Logger, "warn">) {
     this.#createLock = createLock;
@@ -96,20 +100,19 @@ export class LockRunner {
   }
 
   /**
-   * Waits up to `timeoutMs` for the running methods and their nested calls. Meanwhile it rejects other calls with
-   * AbortedError, because a timer could otherwise keep some method running until the timeout.
-   *
-   * @param graceMs how long a call that is already waiting may still wait, if a shutdown hook may have started it. Such
-   *   a call extends a shorter `timeoutMs`.
+   * Waits up to `timeoutMs` for the running methods and their nested calls. Other calls get `graceMs` to acquire their
+   * locks, because one may be the second step of a job. But a call is rejected with AbortedError if a running method
+   * holds its lock: a timer could otherwise keep that method running until the timeout.
    */
   async finish(timeoutMs: number, graceMs = 0): Promise<void> {
-    this.#isFinishing = true;
+    this.#graceMs = graceMs;
     const waiters = [...this.#waiters].filter(({ isNested }) => !isNested);
-    for (const waiter of waiters) abortAfter(waiter, waiter.startedInShutdown ? graceMs : 0);
+    // A shutdown hook's call gets its grace even behind a running method, and after `timeoutMs`.
+    for (const waiter of waiters)
+      abortAfter(waiter, waiter.startedInShutdown || !this.#isHeld(waiter.path) ? graceMs : 0);
     const hasGrace = waiters.some(({ startedInShutdown }) => startedInShutdown);
-    await this.calls.waitForAll(hasGrace ? Math.max(timeoutMs, graceMs) : timeoutMs);
-    this.abortWaiting();
-    this.#isFinishing = false;
+    if (!(await this.calls.waitForAll(hasGrace ? Math.max(timeoutMs, graceMs) : timeoutMs))) this.abortWaiting();
+    this.#graceMs = undefined;
   }
 
   /** Rejects all calls with AbortedError, even if their methods are still running. */
@@ -127,7 +130,10 @@ export class LockRunner {
     const lock = enclosing?.lock ?? this.#createLock(path, lockOptions);
     const turn = (enclosing?.nested ?? lock.turns)?.enqueue();
     const nested = new Turns();
-    const waiter = this.#startWaiting(outer.some(({ runner }) => runner === this));
+    const waiter = this.#startWaiting(
+      path,
+      outer.some(({ runner }) => runner === this),
+    );
     const wait = { timeoutMs, signal: waiter.controller.signal };
     // A nested call enters the lock before it waits for its turn, so the lock stays held if its caller returns
     // meanwhile.
@@ -135,10 +141,12 @@ export class LockRunner {
       if (turn !== undefined) await waitForTurn(turn, lease, path, wait);
       this.#stopWaiting(waiter);
       const hold: Hold = { runner: this, lock, lease, nested, isRunning: true };
+      this.#holds.add(hold);
       try {
         return await holds.run([...outer, hold], call);
       } finally {
         hold.isRunning = false;
+        this.#holds.delete(hold);
       }
     };
     try {
@@ -158,9 +166,14 @@ export class LockRunner {
     );
   }
 
-  #startWaiting(isNested: boolean): Waiter {
-    const maxWaitMs = this.#isFinishing && !isNested ? 0 : this.#maxWaitMs;
-    const waiter = { controller: new AbortController(), isNested, startedInShutdown: maxWaitMs !== undefined };
+  #isHeld(path: string): boolean {
+    return [...this.#holds].some(({ lock }) => lock.path === path);
+  }
+
+  #startWaiting(path: string, isNested: boolean): Waiter {
+    let maxWaitMs = this.#maxWaitMs;
+    if (this.#graceMs !== undefined && !isNested) maxWaitMs = this.#isHeld(path) ? 0 : this.#graceMs;
+    const waiter = { controller: new AbortController(), path, isNested, startedInShutdown: maxWaitMs !== undefined };
     this.#waiters.add(waiter);
     if (maxWaitMs !== undefined) abortAfter(waiter, maxWaitMs);
     return waiter;

@@ -19,14 +19,16 @@ export class RunningCalls {
     }
   }
 
-  /** Resolves when no call is running, or after the timeout. */
-  async waitForAll(timeoutMs: number): Promise<void> {
+  /** Resolves with true when no call is running, or with false after the timeout. */
+  async waitForAll(timeoutMs: number): Promise<boolean> {
     const done = new AbortController();
-    await Promise.race([this.#settled(done.signal), pause(timeoutMs, done.signal)]);
+    const isIdle = await Promise.race([this.#settled(done.signal), pause(timeoutMs, done.signal)]);
     done.abort();
+    return isIdle === true;
   }
 
-  async #settled(signal: AbortSignal): Promise<void> {
+  async #settled(signal: AbortSignal): Promise<true> {
     while (this.#names.size > 0 && !signal.aborted) await Promise.allSettled(this.#names.keys());
+    return true;
   }
 }
