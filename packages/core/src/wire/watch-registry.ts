@@ -36,6 +36,8 @@ type Paths = Record<Kind, string[]>;
 export interface RearmFrame {
   readonly type: number;
   write(writer: Writer): void;
+  /** Call when the server has accepted the frame. */
+  confirm?(): void;
 }
 
 /**
@@ -49,6 +51,18 @@ export class WatchRegistry {
     child: new Set(),
     persistent: new Set(),
     recursive: new Set(),
+  };
+
+  /**
+   * The watches that no server has accepted since a reconnect, each with the zxid up to which it has reported all
+   * changes. The session's last zxid moves on meanwhile, and rearming from there would skip events.
+   */
+  readonly #unconfirmed: Readonly<Record<Kind, Map<string, bigint>>> = {
+    data: new Map(),
+    exist: new Map(),
+    child: new Map(),
+    persistent: new Map(),
+    recursive: new Map(),
   };
 
   get size(): number {
@@ -89,10 +103,10 @@ export class WatchRegistry {
   /** Removes the one-shot watches that this event triggered. */
   fired(type: WatchEventType, path: string): void {
     if (type !== "childrenChanged") {
-      this.#paths.data.delete(path);
-      this.#paths.exist.delete(path);
+      this.#delete("data", path);
+      this.#delete("exist", path);
     }
-    if (type === "childrenChanged" || type === "deleted") this.#paths.child.delete(path);
+    if (type === "childrenChanged" || type === "deleted") this.#delete("child", path);
   }
 
   /**
@@ -101,36 +115,50 @@ export class WatchRegistry {
    */
   heldBy(version: ServerVersion): void {
     if (capabilitySince["persistent-watches"] <= version) return;
-    this.#paths.persistent.clear();
-    this.#paths.recursive.clear();
+    for (const kind of ["persistent", "recursive"] as const) {
+      for (const path of this.#paths[kind]) this.#delete(kind, path);
+    }
   }
 
   /**
    * Returns the frames that rearm all watches. Each frame stays within both size limits, unless a single path exceeds
    * them.
+   *
+   * @param relativeZxid the last zxid of the previous connection
+   * @param isRetry omits the watches that this connection's server already holds
    */
-  frames(relativeZxid: bigint, maxRequestBytes: number): RearmFrame[] {
+  frames(relativeZxid: bigint, maxRequestBytes: number, isRetry = false): RearmFrame[] {
     const limit = Math.min(maxFrameBytes, maxRequestBytes) - frameOverheadBytes;
+    const frames: RearmFrame[] = [];
+    /** The frame that is being filled, for each zxid. */
+    const open = new Map<bigint, { readonly paths: Paths; bytes: number }>();
+    for (const kind of kinds) {
+      const unconfirmed = this.#unconfirmed[kind];
+      for (const path of isRetry ? unconfirmed.keys() : this.#paths[kind]) {
+        const zxid = unconfirmed.get(path) ?? relativeZxid;
+        unconfirmed.set(path, zxid);
+        const size = 4 + Buffer.byteLength(path);
+        let frame = open.get(zxid);
+        if (frame === undefined || frame.bytes + size > limit) {
+          frame = { paths: noPaths(), bytes: 0 };
+          open.set(zxid, frame);
+          frames.push(this.#frame(zxid, frame.paths));
+        }
+        frame.paths[kind].push(path);
+        frame.bytes += size;
+      }
+    }
+    return frames;
+  }
+
+  #frame(relativeZxid: bigint, paths: Paths): RearmFrame {
     // Servers before 3.6 do not support setWatches2, so use it only for persistent watches, which those servers never
     // hold.
     const isLegacy = this.#paths.persistent.size === 0 && this.#paths.recursive.size === 0;
-    const frames: RearmFrame[] = [];
-    let paths = noPaths();
-    let bytes = 0;
-    for (const kind of kinds) {
-      for (const path of this.#paths[kind]) {
-        const size = 4 + Buffer.byteLength(path);
-        if (bytes > 0 && bytes + size > limit) {
-          frames.push(rearmFrame(isLegacy, relativeZxid, paths));
-          paths = noPaths();
-          bytes = 0;
-        }
-        paths[kind].push(path);
-        bytes += size;
-      }
-    }
-    if (bytes > 0) frames.push(rearmFrame(isLegacy, relativeZxid, paths));
-    return frames;
+    const confirm = (): void => {
+      for (const kind of kinds) for (const path of paths[kind]) this.#unconfirmed[kind].delete(path);
+    };
+    return { ...rearmFrame(isLegacy, relativeZxid, paths), confirm };
   }
 
   #recordMultiRead(operation: Operation<"multiRead">, { results }: MultiReply): void {
@@ -141,7 +169,12 @@ export class WatchRegistry {
   }
 
   #forget(path: string, type: number): void {
-    for (const kind of kindsByType.get(type) ?? []) this.#paths[kind].delete(path);
+    for (const kind of kindsByType.get(type) ?? []) this.#delete(kind, path);
+  }
+
+  #delete(kind: Kind, path: string): void {
+    this.#paths[kind].delete(path);
+    this.#unconfirmed[kind].delete(path);
   }
 }
 
@@ -162,8 +195,8 @@ function rearmFrame(isLegacy: boolean, relativeZxid: bigint, paths: Paths): Rear
 }
 
 export interface WatchRearmerHooks {
-  /** Returns the frames for the current watches. */
-  frames(): readonly RearmFrame[];
+  /** Returns the frames for the current watches. A retry needs only those that the server has not accepted. */
+  frames(isRetry: boolean): readonly RearmFrame[];
   send(frame: RearmFrame): void;
   /**
    * Called with false when the server first throttles the watches, and with true when a retry has succeeded. Persistent
@@ -178,7 +211,8 @@ export interface WatchRearmerHooks {
  */
 export class WatchRearmer {
   readonly #hooks: WatchRearmerHooks;
-  #outstanding = 0;
+  /** The frames without a response, oldest first. */
+  #outstanding: RearmFrame[] = [];
   #isIncomplete = false;
   #isLate = false;
   #timer: ReturnType<typeof setTimeout> | undefined;
@@ -194,12 +228,13 @@ export class WatchRearmer {
    * @throws the server's error if it rejects the watches permanently; otherwise they would silently never fire
    */
   answered(errorCode: number): void {
-    this.#outstanding--;
+    const frame = this.#outstanding.shift();
     if (errorCode === ErrorCode.THROTTLED_OP) {
       if (!this.#isIncomplete && !this.#isLate) this.#hooks.late(false);
       this.#isIncomplete = true;
-    } else if (errorCode !== 0) throw errorFromServer(errorCode, { op: "setWatches" });
-    if (this.#outstanding > 0) return;
+    } else if (errorCode === 0) frame?.confirm?.();
+    else throw errorFromServer(errorCode, { op: "setWatches" });
+    if (this.#outstanding.length > 0) return;
     if (this.#isIncomplete) this.#timer = timers.setTimeout(() => this.#retry(), throttledRetryDelayMs);
     else if (this.#isLate) this.#hooks.late(true);
   }
@@ -212,11 +247,12 @@ export class WatchRearmer {
     this.#isLate = true;
     this.#isIncomplete = false;
     this.#send();
+    if (this.#outstanding.length === 0) this.#hooks.late(true);
   }
 
   #send(): void {
-    const frames = this.#hooks.frames();
-    this.#outstanding = frames.length;
+    const frames = this.#hooks.frames(this.#isLate);
+    this.#outstanding = [...frames];
     for (const frame of frames) this.#hooks.send(frame);
   }
 }
