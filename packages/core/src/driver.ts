@@ -20,7 +20,15 @@ export {
   tlsRequiredError,
 } from "./wire/connection-errors.ts";
 export { Heartbeat, type HeartbeatTarget } from "./wire/heartbeat.ts";
-export { isOutcomeUnknown, type RequestKind, recordResponse, requestsReplacePings } from "./wire/responses.ts";
+export {
+  isOutcomeUnknown,
+  pingIntervalStart,
+  type RequestKind,
+  recordResponse,
+  requestsReplacePings,
+} from "./wire/responses.ts";
+export { SendBufferLimit } from "./wire/send-buffer-limit.ts";
+export { SendWindow } from "./wire/send-window.ts";
 export type {
   ConnectionEvents,
   ConnectionFactory,

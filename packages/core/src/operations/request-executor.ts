@@ -1,5 +1,5 @@
 import { ErrorCode, type Operation, type OperationName, type Reply, type Stat } from "@quorate/protocol";
-import { onAbort } from "../async/abort.ts";
+import { onAbort, pause } from "../async/abort.ts";
 import { aborted, type CallOptions, withDeadline, withDeadlineSignal } from "../async/deadline.ts";
 import { type WaitLimit } from "../async/gate.ts";
 import { type OperationTrace, operationChannel, traced } from "../diagnostics/tracing.ts";
@@ -211,7 +211,7 @@ export class RequestExecutor {
       }
     };
     const withRetries = (signal: AbortSignal): Promise<Reply<Name>> =>
-      retryWithPolicy(() => attempt(signal), {
+      retryWithPolicy(() => attempt(signal).catch((error: unknown) => this.#yieldAndThrow(error, signal)), {
         policy,
         random,
         signal,
@@ -227,6 +227,16 @@ export class RequestExecutor {
     } catch (error) {
       throw this.#withCallerNames(error, operation, callOptions);
     }
+  }
+
+  /**
+   * Every retry loop relies on the next request to wait for a connection after a ConnectionLossError. A driver can also
+   * reject with that error while it stays connected, as it does with a full send buffer. The loop would then spin in
+   * microtasks and the buffer would never drain, so the error is delayed here, for all loops.
+   */
+  async #yieldAndThrow(error: unknown, signal: AbortSignal): Promise<never> {
+    if (error instanceof ConnectionLossError && this.#route.connected) await pause(localErrorDelayMs, signal);
+    throw error;
   }
 
   /** @param lost the attempt whose outcome is unknown, if any */
@@ -249,6 +259,8 @@ export class RequestExecutor {
     return withCallerNames(error, operation as Operation, this.chroot, callOptions[errorTarget]);
   }
 }
+
+const localErrorDelayMs = 20;
 
 /** Also false for a value that is not a signal, which `withDeadlineSignal()` then reports. */
 function isLive(signal: unknown): boolean {

@@ -71,7 +71,7 @@ export function sessionMovedError(operation: Operation, cause: QuorateError): Co
 
 /** The error for a request that is rejected because too many bytes are waiting to be sent. */
 export function sendBufferFullError(operation: Operation): ConnectionLossError {
-  return notApplied(operation, "the send buffer is full because the server is not reading");
+  return notApplied(operation, "the send buffer is full: requests are made faster than the server reads them");
 }
 
 function notApplied(operation: Operation, reason: string, cause?: QuorateError): ConnectionLossError {

@@ -38,22 +38,19 @@ import { Heartbeat, type HeartbeatTarget } from "./heartbeat.ts";
 import { Outbox } from "./outbox.ts";
 import { nextXid, type Pending, PendingQueue, pendingPromise } from "./pending-requests.ts";
 import { failedOperation, multiFailure, pathOf, type RequestErrorFactory } from "./request-errors.ts";
-import { isOutcomeUnknown, type RequestKind, recordResponse, requestsReplacePings } from "./responses.ts";
+import { isOutcomeUnknown, pingIntervalStart, type RequestKind, recordResponse } from "./responses.ts";
 import { saslRejectedError } from "./sasl/conversation.ts";
+import { SendBufferLimit } from "./send-buffer-limit.ts";
+import { SendWindow } from "./send-window.ts";
 import type { ConnectionEvents, ConnectionOptions, HandshakeResult, SessionConnection } from "./session-connection.ts";
 import type { SessionState } from "./session-state.ts";
 import { type RearmFrame, WatchRearmer, type WatchRegistry } from "./watch-registry.ts";
-
-/**
- * The maximum number of bytes buffered for a server that is not reading. Further requests are rejected immediately, and
- * the heartbeat soon closes the connection.
- */
-const maxQueuedBytes = 64 * 1024 * 1024;
 
 /** One connection to one server. Sends and receives frames, and matches responses to requests. */
 export class Connection implements SessionConnection, HeartbeatTarget {
   readonly #stream: ByteStream;
   readonly #outbox: Outbox;
+  readonly #bufferLimit = new SendBufferLimit();
   readonly #decoder = new FrameDecoder();
   readonly #session: SessionState;
   readonly #watches: WatchRegistry;
@@ -95,7 +92,7 @@ export class Connection implements SessionConnection, HeartbeatTarget {
         this.#break(this.#handshake === undefined ? cause : handshakeClosedError(cause));
       },
     });
-    this.#outbox = new Outbox(this.#stream, options.maxRequestBytes);
+    this.#outbox = new Outbox(this.#stream, new SendWindow(this.#session), options.maxRequestBytes);
   }
 
   get localAddress(): string | undefined {
@@ -103,7 +100,7 @@ export class Connection implements SessionConnection, HeartbeatTarget {
   }
 
   get lastSentAt(): number {
-    return requestsReplacePings(this.#session) ? this.#outbox.lastSentAt : this.#lastPingAt;
+    return pingIntervalStart(this.#session, this.#lastPingAt);
   }
 
   get unansweredSince(): number | undefined {
@@ -129,7 +126,8 @@ export class Connection implements SessionConnection, HeartbeatTarget {
   }
 
   request(operation: Operation): Promise<never> {
-    if (this.#outbox.queuedBytes > maxQueuedBytes) return Promise.reject(sendBufferFullError(operation));
+    if (!this.#bufferLimit.admit(operation, this.#outbox.queuedBytes))
+      return Promise.reject(sendBufferFullError(operation));
     const xid = nextXid(this.#xid);
     const { batch } = this.#outbox;
     try {
@@ -155,7 +153,7 @@ export class Connection implements SessionConnection, HeartbeatTarget {
 
   rearm(late: (isArmed: boolean) => void): void {
     this.#rearmer = new WatchRearmer({
-      frames: () => this.#watches.frames(this.#resumedFromZxid, this.#outbox.maxRequestBytes),
+      frames: (isRetry) => this.#watches.frames(this.#resumedFromZxid, this.#outbox.maxRequestBytes, isRetry),
       send: (frame) => this.#rearm(frame),
       late,
     });
@@ -168,8 +166,7 @@ export class Connection implements SessionConnection, HeartbeatTarget {
 
   ping(): void {
     this.#lastPingAt = timers.performance.now();
-    this.#sendControl(this.#pings, controlPending(Xid.ping, this.#outbox.batch), OpCode.ping, noop);
-    this.#outbox.flush();
+    this.#outbox.sendAhead(writePing, (batch) => this.#pings.push(controlPending(Xid.ping, batch)));
   }
 
   startHeartbeat(sessionTimeoutMs: number, responseTimeoutMs: number): void {
@@ -392,6 +389,11 @@ export class Connection implements SessionConnection, HeartbeatTarget {
   #record({ batch }: Pending, kind: RequestKind, errorCode: number): void {
     if (batch.sentAt !== undefined) recordResponse(this.#session, kind, errorCode, batch.sentAt, this.lastReceivedAt);
   }
+}
+
+function writePing(writer: Writer): void {
+  writer.int(Xid.ping);
+  writer.int(OpCode.ping);
 }
 
 /** Whether the response may change the set of watches on the server. */

@@ -28,7 +28,7 @@ export function pingIntervalMs(sessionTimeoutMs: number): number {
 
 /** The connection that a {@link Heartbeat} monitors. */
 export interface HeartbeatTarget {
-  /** `performance.now()` of the last write. */
+  /** `performance.now()` of the last write that makes a ping unnecessary. */
   readonly lastSentAt: number;
   /** `performance.now()` of the last bytes received. */
   readonly lastReceivedAt: number;
@@ -40,7 +40,7 @@ export interface HeartbeatTarget {
 }
 
 /**
- * Detects a dead connection. Sends a ping when nothing has been sent for a sixth of the session timeout. Declares the
+ * Detects a dead connection. Sends a ping a sixth of the session timeout after `lastSentAt`. Declares the
  * connection dead when a response is overdue and no bytes have arrived for just as long. Any byte counts, because a
  * large reply may take longer than that to arrive.
  */

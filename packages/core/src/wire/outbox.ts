@@ -3,6 +3,7 @@ import { now } from "../time/clock.ts";
 import { timers } from "../time/timers.ts";
 import type { ByteStream } from "../transport/transport.ts";
 import { requestTooLargeError } from "./connection-errors.ts";
+import type { SendWindow } from "./send-window.ts";
 
 /** The requests of one write, which share a send time. */
 export interface Batch {
@@ -14,17 +15,12 @@ export interface Batch {
 
 const prefixBytes = 4;
 
-/**
- * The maximum number of requests in flight; further ones wait in the outbox. A response only proves that the session
- * was alive when its request was sent, and the server responds to pings in order. After a burst of thousands of
- * requests, no response would confirm the session in time. The server does not process more concurrently either
- * (zookeeper.globalOutstandingLimit).
- */
-const maxInFlight = 1000;
 /** The maximum number of requests in one write. */
 const batchSize = 250;
+/** A batch is complete when it has this many bytes. */
+const batchBytes = 256 * 1024;
 
-/** A complete batch that is waiting for room in the in-flight window. */
+/** A complete batch that is waiting for capacity in the send window. */
 interface SealedBatch {
   readonly batch: Batch;
   readonly bytes: Buffer;
@@ -36,28 +32,20 @@ interface SealedBatch {
  */
 export class Outbox {
   readonly #stream: ByteStream;
+  readonly #window: SendWindow;
   readonly maxRequestBytes: number;
   readonly #writer = new Writer();
   readonly #flushAtTickEnd = (): void => this.flush();
   #batch: Batch = emptyBatch();
   readonly #sealed: SealedBatch[] = [];
   #sealedBytes = 0;
-  #inFlight = 0;
   #scheduled = false;
   #closed = false;
-  #lastSentAt = timers.performance.now();
 
-  constructor(stream: ByteStream, maxRequestBytes: number) {
+  constructor(stream: ByteStream, window: SendWindow, maxRequestBytes: number) {
+    this.#window = window;
     this.#stream = stream;
     this.maxRequestBytes = maxRequestBytes;
-  }
-
-  /**
-   * `performance.now()` of the last write, or the current time while batches are held back. No ping is needed then: it
-   * would only queue up after them, and the next response confirms the session anyway.
-   */
-  get lastSentAt(): number {
-    return this.#sealed.length > 0 ? timers.performance.now() : this.#lastSentAt;
   }
 
   /** The batch that the next frame joins. */
@@ -82,7 +70,7 @@ export class Outbox {
       const bytes = writer.length - start;
       if (bytes > this.maxRequestBytes) throw requestTooLargeError(operation, bytes, this.maxRequestBytes);
     });
-    if (++this.#batch.requests === batchSize) this.#seal();
+    if (++this.#batch.requests === batchSize || writer.length >= batchBytes) this.#seal();
     this.#schedule();
   }
 
@@ -92,9 +80,23 @@ export class Outbox {
     this.#schedule();
   }
 
+  /**
+   * Writes a control frame immediately, ahead of any frames that wait for the send window.
+   *
+   * @param track called with the frame's batch, before the write
+   */
+  sendAhead(write: (writer: Writer) => void, track: (batch: Batch) => void): void {
+    const mustOvertake = this.#sealed.length > 0 || !this.#window.hasCapacity(this.#batch.requests);
+    if (mustOvertake) this.flush();
+    this.#writer.frame(() => write(this.#writer));
+    track(this.#batch);
+    if (mustOvertake) this.#write(this.#take());
+    else this.flush();
+  }
+
   /** Call once for the response to each request. */
   responseReceived(): void {
-    this.#inFlight--;
+    this.#window.responseReceived();
     if (this.#sealed.length > 0) this.#send();
   }
 
@@ -110,17 +112,21 @@ export class Outbox {
   }
 
   #seal(): void {
-    const sealed = { batch: this.#batch, bytes: this.#writer.take() };
+    const sealed = this.#take();
     this.#sealed.push(sealed);
     this.#sealedBytes += sealed.bytes.length;
+  }
+
+  #take(): SealedBatch {
+    const batch = this.#batch;
     this.#batch = emptyBatch();
+    return { batch, bytes: this.#writer.take() };
   }
 
   #send(): void {
     for (let sealed = this.#sealed[0]; sealed !== undefined; sealed = this.#sealed[0]) {
-      if (this.#inFlight + sealed.batch.requests > maxInFlight) return;
+      if (!this.#window.hasCapacity(sealed.batch.requests)) return;
       this.#sealed.shift();
-      this.#inFlight += sealed.batch.requests;
       this.#sealedBytes -= sealed.bytes.length;
       this.#write(sealed);
     }
@@ -128,8 +134,8 @@ export class Outbox {
 
   #write({ batch, bytes }: SealedBatch): void {
     if (this.#closed) return;
-    this.#lastSentAt = now();
-    batch.sentAt = this.#lastSentAt;
+    batch.sentAt = now();
+    this.#window.sent(batch.requests, bytes.length, batch.sentAt);
     this.#stream.write(bytes);
   }
 

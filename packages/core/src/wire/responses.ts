@@ -80,6 +80,14 @@ export function recordResponse(
   if (session.isLastResponseProof) recordAcknowledgement(session, sentAt, receivedAt);
 }
 
+/**
+ * The `performance.now()` timestamp from which the next ping is due. A request postpones the ping only after its
+ * response has confirmed the session.
+ */
+export function pingIntervalStart(session: SessionState, lastPingAt: number): number {
+  return requestsReplacePings(session) ? Math.max(lastPingAt, session.acknowledgedAt ?? lastPingAt) : lastPingAt;
+}
+
 /** Whether other requests make a ping unnecessary. They do not if their responses may not confirm the session. */
 export function requestsReplacePings({ keeper, isLastResponseProof }: SessionState): boolean {
   return keeper === undefined && isLastResponseProof;

@@ -340,8 +340,8 @@ describe("request() of the wire driver", () => {
     await until(() => server.connection.peer.writes.length > before);
     await session.close({ timeoutMs: 0 });
     const settled = await Promise.all(outcomes);
-    expect(settled.filter((outcome) => outcome === "unknown")).toHaveLength(68);
-    expect(settled.filter((outcome) => outcome === "not-applied")).toHaveLength(32);
+    expect(settled.filter((outcome) => outcome === "unknown")).toHaveLength(2);
+    expect(settled.filter((outcome) => outcome === "not-applied")).toHaveLength(98);
   });
 
   it("resolves 5,000 concurrent requests in order", async () => {

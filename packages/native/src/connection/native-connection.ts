@@ -8,7 +8,8 @@ import {
   Heartbeat,
   type HeartbeatTarget,
   isCredentialRejected,
-  requestsReplacePings,
+  pingIntervalStart,
+  SendBufferLimit,
   type SessionConnection,
   sendBufferFullError,
   sessionFailureOf,
@@ -34,8 +35,6 @@ interface Waiter {
 
 type Failure = (operation: Operation | undefined) => Error;
 
-/** The maximum number of bytes buffered for a server that is not reading. Further requests are rejected immediately. */
-const maxQueuedBytes = 64 * 1024 * 1024;
 const anyRead: Operation = { op: "exists", path: "/", watch: false };
 const driverInfo = { name: "native", capabilities };
 
@@ -51,6 +50,7 @@ export class NativeConnection implements SessionConnection, HeartbeatTarget {
   readonly #relay: Relay;
   readonly #client: CClient;
   readonly #pacer = new RequestPacer(() => ({ requests: this.#client.pendingCount, bytes: this.#relay.heldBytes }));
+  readonly #bufferLimit = new SendBufferLimit();
   readonly #waiters = new Set<Waiter>();
   readonly #auths: Waiter[] = [];
   #opening: Waiter | undefined;
@@ -80,7 +80,7 @@ export class NativeConnection implements SessionConnection, HeartbeatTarget {
   }
 
   get lastSentAt(): number {
-    return requestsReplacePings(this.#options.ticket) ? this.#relay.lastSentAt : this.#lastPingAt;
+    return pingIntervalStart(this.#options.ticket, this.#lastPingAt);
   }
 
   get lastReceivedAt(): number {
@@ -131,7 +131,8 @@ export class NativeConnection implements SessionConnection, HeartbeatTarget {
     return this.#waiting(operation, (waiter) => {
       const error = checkSupport(driverInfo, operation) ?? validateOperation(operation, this.#options.maxRequestBytes);
       if (error !== undefined) return waiter.reject(error);
-      if (this.#relay.queuedBytes > maxQueuedBytes) return waiter.reject(sendBufferFullError(operation));
+      if (!this.#bufferLimit.admit(operation, this.#relay.queuedBytes))
+        return waiter.reject(sendBufferFullError(operation));
       this.#pacer.enqueue(() => this.#submit({ ...waiter, operation }));
     });
   }
@@ -140,7 +141,7 @@ export class NativeConnection implements SessionConnection, HeartbeatTarget {
     const { watches, ticket, maxRequestBytes } = this.#options;
     const { lastZxid } = ticket;
     this.#rearmer = new WatchRearmer({
-      frames: () => watches.frames(lastZxid, maxRequestBytes),
+      frames: (isRetry) => watches.frames(lastZxid, maxRequestBytes, isRetry),
       send: (frame) => this.#relay.rearm(frame),
       late,
     });

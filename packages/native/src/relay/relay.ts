@@ -7,6 +7,7 @@ import {
   now,
   type RearmFrame,
   recordResponse,
+  SendWindow,
   timers,
   tlsAlert,
   tlsRequiredError,
@@ -59,6 +60,10 @@ export class Relay {
   readonly #fromServer = new FrameDecoder();
   readonly #fromClient = new FrameDecoder();
   readonly #tracker = new RequestTracker();
+  readonly #window: SendWindow;
+  /** The C client's frames that wait for the send window, with their length prefixes. */
+  readonly #unsent: Buffer[] = [];
+  #unsentBytes = 0;
   #client: Loopback | undefined;
   #handshake: "none" | "sent" | "complete" = "none";
   #handshakeSentAt = 0;
@@ -68,13 +73,13 @@ export class Relay {
   #hasReceived = false;
   #isServerClosed = false;
   #destroyed = false;
-  lastSentAt: number = timers.performance.now();
   lastReceivedAt: number = timers.performance.now();
 
   /** @throws if the transport's options are invalid */
   constructor({ transport, target, ticket }: ConnectionOptions, events: RelayEvents) {
     this.#events = events;
     this.#session = ticket;
+    this.#window = new SendWindow(ticket);
     this.#server = transport.connect(target, {
       open: () => events.open(),
       data: (chunk) => {
@@ -99,7 +104,7 @@ export class Relay {
 
   /** Bytes that are waiting to be sent to the server. */
   get queuedBytes(): number {
-    return this.#server.queuedBytes;
+    return this.#unsentBytes + this.#server.queuedBytes;
   }
 
   /** Bytes of responses and watch events that the C client has not read yet. */
@@ -208,8 +213,7 @@ export class Relay {
 
   #sendHandshake(request: ConnectRequest): void {
     this.#handshake = "sent";
-    this.lastSentAt = now();
-    this.#handshakeSentAt = this.lastSentAt;
+    this.#handshakeSentAt = now();
     const writer = new Writer();
     writer.frame(() => ConnectRequest.write(writer, request));
     this.#server.write(writer.take());
@@ -226,14 +230,34 @@ export class Relay {
     if (this.#destroyed) return;
     this.#tracker.oversized(xid, bytes);
     this.#client?.write(emptyResponse(xid, ErrorCode.MARSHALLING_ERROR));
+    this.#responseReceived();
   };
 
   #toServer(frame: Buffer): void {
     if (this.#destroyed) return;
-    this.lastSentAt = now();
-    this.#tracker.sent(frame, this.lastSentAt);
-    this.#server.write(withPrefix(frame));
-    if (this.#onClosed !== undefined && !this.#tracker.hasUnsent) this.closeSession(this.#onClosed);
+    const bytes = withPrefix(frame);
+    this.#unsent.push(bytes);
+    this.#unsentBytes += bytes.length;
+    this.#sendUnsent();
+  }
+
+  #responseReceived(): void {
+    this.#window.responseReceived();
+    this.#sendUnsent();
+  }
+
+  #sendUnsent(): void {
+    while (!this.#destroyed && this.#window.hasCapacity(1)) {
+      const bytes = this.#unsent.shift();
+      if (bytes === undefined) return;
+      const sentAt = now();
+      this.#unsentBytes -= bytes.length;
+      this.#tracker.sent(bytes.subarray(prefixBytes), sentAt);
+      // The C client's own pings have a negative xid.
+      if (bytes.readInt32BE(prefixBytes) > 0) this.#window.sent(1, bytes.length, sentAt);
+      this.#server.write(bytes);
+      if (this.#onClosed !== undefined && !this.#tracker.hasUnsent) this.closeSession(this.#onClosed);
+    }
   }
 
   #toClient(frame: Buffer): void {
@@ -251,6 +275,7 @@ export class Relay {
     if (arrival.kind === "closed") return this.#onClosed?.();
     if (arrival.kind === "response" || arrival.kind === "watch") this.#client?.write(withPrefix(frame));
     this.#events.arrived(arrival);
+    if (arrival.kind === "response") this.#responseReceived();
   }
 
   #handshakeResponded(frame: Buffer): void {
@@ -273,8 +298,7 @@ export class Relay {
       body(writer);
     });
     const bytes = writer.take();
-    this.lastSentAt = now();
-    this.#tracker.sent(bytes.subarray(prefixBytes), this.lastSentAt);
+    this.#tracker.sent(bytes.subarray(prefixBytes), now());
     this.#server.write(bytes);
   }
 
