@@ -122,7 +122,7 @@ export class ServiceRegistry<Payload = unknown> implements AsyncDisposable {
   /**
    * Registers an instance until the registration is closed. Resolves when the entry exists, or when the first health
    * check has failed. Replaces an entry that another session left behind under the same id. Like
-   * `EphemeralNode.keep()`, it leaves nothing behind if it rejects.
+   * `EphemeralNode.keep()`, if it rejects it deletes only an entry that it has provably created.
    *
    * Rejects the name of a Dubbo application, unless the payload has Dubbo's `@class`. The check lists the service's
    * directory and reads at most ten entries, in up to three round trips. It skips a directory with more than 10,000
@@ -146,7 +146,7 @@ export class ServiceRegistry<Payload = unknown> implements AsyncDisposable {
     this.#registered.add(path);
     try {
       const register = (inner: CallOptions) => this.#register({ ...options, id, ...inner });
-      const discard = (late: Registration<Own>) => late.unregister();
+      const discard = (late: Registration<Own>) => late.close();
       const context = { op: "register", path };
       const open = (outer: CallOptions) =>
         withDeadline(outer, context, register, discard, cleanupTimeoutMs(this.#client));

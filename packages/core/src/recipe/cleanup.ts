@@ -2,6 +2,7 @@ import type { Client } from "../client/client.ts";
 import type { Logger } from "../diagnostics/logger.ts";
 import { SessionExpiredError } from "../errors/client-errors.ts";
 import { NoNodeError } from "../errors/server-errors.ts";
+import { beforeLateWrite, type InternalCallOptions } from "../operations/request-executor.ts";
 import { batched, coreOf, type Session } from "../session/session.ts";
 import { retryInSession } from "./retry.ts";
 
@@ -22,6 +23,17 @@ export function deleteEphemeral(session: Session, path: string, logger: Logger, 
     logFailedCleanup(logger, message, error);
     throw error;
   });
+}
+
+/**
+ * The options for a write that must not be sent or retried after `signal` has aborted. Unlike the `signal` option, they
+ * let the caller await a response that is in flight, which is the proof that its cleanup needs.
+ *
+ * @throws the signal's reason
+ */
+export function unlessAborted(signal: AbortSignal): InternalCallOptions {
+  signal.throwIfAborted();
+  return { [beforeLateWrite]: async () => signal.throwIfAborted() };
 }
 
 const logged = new WeakSet<object>();

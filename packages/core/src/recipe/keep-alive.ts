@@ -1,4 +1,5 @@
 import { bytesOf, callOptionNames, type Data, signalOptionNames } from "../arguments/arguments.ts";
+import { onAbort } from "../async/abort.ts";
 import { type CallOptions, checkCallOptions, withDeadline } from "../async/deadline.ts";
 import type { Client } from "../client/client.ts";
 import { isPermanentError } from "../errors/classify.ts";
@@ -39,8 +40,9 @@ export class EphemeralNode implements AsyncDisposable {
   /**
    * Resolves when the node exists, or when the first health check has failed. Creates missing parents as containers.
    * Replaces an ephemeral znode of another session, such as one that a crashed process left behind, but never a
-   * persistent znode. If the call rejects, it leaves no node behind: without a connection, the node is removed in the
-   * background, at the latest when the session ends.
+   * persistent znode. If the call rejects, it makes no further write except to delete a znode that it has provably
+   * created, in the background if there is no connection. It leaves and logs a znode that it has only taken over, and
+   * a znode that is not ephemeral if the response to its create was lost.
    *
    * @throws InvalidArgumentError; NodeExistsError if a persistent znode exists at the path; NoAuthError and other
    *   permanent errors; TimeoutError; AbortedError; ClosedError
@@ -56,22 +58,27 @@ export class EphemeralNode implements AsyncDisposable {
     const { signal, timeoutMs, healthCheck } = options;
     const adapter = (options as { readonly [dataAdapter]?: DataAdapter })[dataAdapter];
     const createNode = async (inner: CallOptions): Promise<EphemeralNode> => {
-      const node = new EphemeralNode(new Keeper(client, creation, data, healthCheck, adapter), path);
-      for await (const state of node.states({ signal: inner.signal })) {
-        if (state.kind === "present" || (state.kind === "absent" && state.reason === "unhealthy")) return node;
-        const error = permanentErrorOf(state);
-        if (error === undefined) continue;
-        await node.close();
-        throw error;
+      const keeper = new Keeper(client, creation, data, healthCheck, adapter);
+      const removeListener = onAbort(inner.signal, () => void keeper.close("undo"));
+      let error: Error | undefined;
+      try {
+        for await (const state of keeper.state.follow(inner.signal)) {
+          const isOpen = state.kind === "present" || (state.kind === "absent" && state.reason === "unhealthy");
+          if (isOpen) return new EphemeralNode(keeper, path);
+          error = permanentErrorOf(state);
+          if (error !== undefined) break;
+        }
+      } finally {
+        removeListener();
       }
-      await node.close();
-      throw inner.signal?.reason ?? new ClosedError(`keep ${path}: the client was closed`, { op: "keep", path });
+      await keeper.close("undo");
+      throw error ?? new ClosedError(`keep ${path}: the client was closed`, { op: "keep", path });
     };
     return withDeadline(
       { signal, timeoutMs },
       { op: "keep", path },
       createNode,
-      (node) => node.close(),
+      (node) => node.#keeper.close("undo"),
       cleanupTimeoutMs(client),
     );
   }
@@ -131,12 +138,13 @@ export class EphemeralNode implements AsyncDisposable {
 
   /**
    * Deletes the node and stops recreating it. Idempotent; never rejects, and logs a delete that fails permanently. It
-   * waits until the node is deleted or the session ends, which removes an ephemeral node. For any other node it waits
-   * 2 s more, and then the delete continues in the background until the client is closed. A node with children is never
-   * deleted.
+   * waits until the node is deleted or the session's deadline passes, which removes an ephemeral node. For any other
+   * node it waits 2 s more, and then the delete continues in the background until the client is closed. A read-only
+   * server does not extend the wait. A node with children is never deleted, and neither is a znode that is not provably
+   * this node's.
    */
   close(): Promise<void> {
-    return this.#keeper.close();
+    return this.#keeper.close("delete");
   }
 
   /**
@@ -144,7 +152,7 @@ export class EphemeralNode implements AsyncDisposable {
    * never rejects.
    */
   leave(): Promise<void> {
-    return this.#keeper.close({ leaveNode: true });
+    return this.#keeper.close("leave");
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -170,7 +170,8 @@ export class Registration<Payload = unknown> implements AsyncDisposable {
 
   /**
    * Ends the registration, and removes the instance unless it is `PERMANENT`. Idempotent; never rejects. If the client
-   * is disconnected, waits until it reconnects or the session ends, which also removes a dynamic instance.
+   * is disconnected, waits until it reconnects or the session ends, which also removes a dynamic instance. It does not
+   * wait for a quorum on a read-only server.
    */
   close(): Promise<void> {
     this.#leaveDrain();

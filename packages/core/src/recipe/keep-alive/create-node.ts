@@ -3,18 +3,20 @@ import type { Data } from "../../arguments/arguments.ts";
 import { unknownStat } from "../../cache/cached-node.ts";
 import { isPermanentError, isTransientError } from "../../errors/classify.ts";
 import { ConnectionLossError } from "../../errors/client-errors.ts";
+import { hasUnknownOutcome } from "../../errors/outcome.ts";
 import {
   BadVersionError,
   NoAuthError,
   NodeExistsError,
   NoNodeError,
   NotEmptyError,
-  ServerError,
 } from "../../errors/server-errors.ts";
 import { coreOf, type Session } from "../../session/session.ts";
+import { unlessAborted } from "../cleanup.ts";
 import { type Creation, isSessionBound } from "./options.ts";
 import { isOwnEphemeral, statOrNoAuth } from "./own-node.ts";
 import { createProvisional, Ownership, takeOver } from "./ownership.ts";
+import { sendCreate } from "./send-create.ts";
 
 export type CreateResult =
   | {
@@ -23,6 +25,8 @@ export type CreateResult =
       readonly stat: Stat;
       /** Whether the node existed already, so that its data may differ from the given data. */
       readonly isAdopted: boolean;
+      /** Whether the znode may be the work of another process or call. */
+      readonly isInherited: boolean;
       /** The server's error, if the node was taken over without the mark that its previous keeper looks for. */
       readonly unmarked?: Error;
     }
@@ -41,31 +45,35 @@ export type CreateResult =
  * - An older process's znode is replaced or taken over in one transaction.
  * - Another session's unreadable znode is never replaced.
  *
- * @throws the server's error, or the error that ended the session
+ * @param signal after it has aborted, no write is sent. The response to a write in flight is still awaited.
+ * @throws the server's error; the error that ended the session; the signal's reason
  */
 export async function createNode(
   session: Session,
   creation: Creation,
   data: Data,
   ownership: Ownership,
+  signal: AbortSignal,
 ): Promise<CreateResult> {
-  const { path, options } = creation;
+  const { path } = creation;
   /** The error of the attempt that went on to replace the znode, if that has succeeded. */
   let replacedAfter: NodeExistsError | undefined;
   for (let attempts = 0; ; attempts++) {
     try {
-      const provisional = ownership.hasYielded ? await createProvisional(session, creation, data) : undefined;
-      if (provisional !== undefined) return { kind: "present", path, stat: provisional, isAdopted: false };
-      return { kind: "present", ...(await session.create(path, data, options)), isAdopted: false };
+      const stat = ownership.hasYielded ? await createProvisional(session, creation, data, signal) : undefined;
+      const created = stat === undefined ? await sendCreate(session, creation, data, signal) : { path, stat };
+      ownership.claimed();
+      return { kind: "present", ...created, isAdopted: false, isInherited: false };
     } catch (caught) {
       // The servers check the parent's ACL first, so this error does not mean that the replacement is gone.
       const error = caught instanceof NoAuthError ? (replacedAfter ?? caught) : caught;
       // The next attempt finds out whether the create was applied.
-      if (!(error instanceof ServerError)) ownership.unconfirmed(data);
+      if (hasUnknownOutcome(error)) ownership.unconfirmed(data);
+      signal.throwIfAborted();
       if (error instanceof ConnectionLossError) continue;
       // An earlier attempt may have created the znode, which a keeper that gave up now would leave behind.
       if (attempts > 0 && isTransientError(error)) {
-        await coreOf(session).backOff(error, attempts - 1);
+        await coreOf(session).backOff(error, attempts - 1, signal);
         continue;
       }
       if (!(error instanceof NodeExistsError)) throw error;
@@ -74,28 +82,32 @@ export async function createNode(
         replacedAfter = undefined;
         continue;
       }
+      const isInherited = !ownership.isUnconfirmed;
       if (stat instanceof NoAuthError) {
         const isAdopted = isSessionBound(creation) && (await isOwnEphemeral(session, path));
-        if (isAdopted) return { kind: "present", path, stat: unknownStat, isAdopted };
+        if (isAdopted) return { kind: "present", path, stat: unknownStat, isAdopted, isInherited };
         const occupied = new NodeExistsError(error.serverCode, { op: "keep", path, cause: stat });
         return { kind: "occupied", stat: undefined, error: occupied };
       }
       const owner = await ownership.ownerOf(session, stat);
-      if (owner === "self") return { kind: "present", path, stat, isAdopted: replacedAfter === undefined };
+      if (owner === "self") return { kind: "present", path, stat, isAdopted: replacedAfter === undefined, isInherited };
       if (owner === "other") return { kind: "occupied", stat, error };
       if (isSessionBound(creation)) {
-        replacedAfter = (await replace(session, creation, data, stat, ownership)) ? error : undefined;
+        replacedAfter = (await replace(session, creation, data, stat, ownership, signal)) ? error : undefined;
         ownership.replaced(stat);
         // The next attempt finds either our own znode or that of a faster client.
         continue;
       }
       try {
-        return { kind: "present", path, stat: await takeOver(session, creation, data, stat), isAdopted: false };
+        const written = await takeOver(session, creation, data, stat, signal);
+        ownership.claimed();
+        return { kind: "present", path, stat: written, isAdopted: false, isInherited: true };
       } catch (failure) {
-        if (!(failure instanceof ServerError)) ownership.unconfirmed(data);
+        if (hasUnknownOutcome(failure)) ownership.unconfirmed(data);
+        signal.throwIfAborted();
         if (needsRetry(failure)) continue;
         if (!isPermanentError(failure)) throw failure;
-        return { kind: "present", path, stat, isAdopted: true, unmarked: failure as Error };
+        return { kind: "present", path, stat, isAdopted: true, isInherited: true, unmarked: failure as Error };
       }
     }
   }
@@ -118,18 +130,21 @@ async function replace(
   data: Data,
   stat: Stat,
   ownership: Ownership,
+  signal: AbortSignal,
 ): Promise<boolean> {
-  const { parents: _, ...nodeOptions } = options;
+  const writeOptions = unlessAborted(signal);
   try {
     if (!session.capabilities.has("transactions")) {
-      await session.delete(path, { version: stat.version });
+      await session.delete(path, { version: stat.version, ...writeOptions });
       return false;
     }
-    const swap = session.transaction().delete(path, { version: stat.version }).create(path, data, nodeOptions);
+    const swap = session.transaction().delete(path, { version: stat.version }).create(path, data, options);
     // The server checks versions but not czxids. A write or delete that the predecessor has in flight must not match
     // the new znode.
     if (stat.version === 0 && !ownership.isOfOwnSession(stat)) swap.set(path, data);
-    await swap.commit();
+    // Even after a response, only the next read identifies the new znode.
+    ownership.unconfirmed(data);
+    await swap.commit(writeOptions);
     return true;
   } catch (error) {
     if (!needsRetry(error)) throw error;

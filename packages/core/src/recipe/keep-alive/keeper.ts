@@ -1,6 +1,6 @@
 import type { Stat } from "@quorate/protocol";
 import type { Data } from "../../arguments/arguments.ts";
-import { onAbort, pause, untilAborted } from "../../async/abort.ts";
+import { onAbort, pause } from "../../async/abort.ts";
 import { LatestValue } from "../../async/latest-value.ts";
 import { Notifier } from "../../async/notifier.ts";
 import type { Client } from "../../client/client.ts";
@@ -16,8 +16,9 @@ import { createNode } from "./create-node.ts";
 import type { DataAdapter } from "./data-adapter.ts";
 import { type HealthCheck, HealthGate } from "./health-check.ts";
 import { type Creation, isSessionBound, type NodeState } from "./options.ts";
-import { type OwnNode, removeOwn, statOrNoAuth, writeOwn } from "./own-node.ts";
+import { logLeft, type OwnNode, removeOwn, statOrNoAuth, writeOwn } from "./own-node.ts";
 import { Ownership } from "./ownership.ts";
+import { Siblings } from "./siblings.ts";
 import { type WatchedNode, watchExistence } from "./watch-node.ts";
 
 /**
@@ -31,6 +32,9 @@ const nextSessionWaitMs = 2_000;
 
 /** A delete that failed permanently needs an operator, so it is retried, and logged, only this often. */
 const failedDeleteRetryMs = 10_000;
+
+/** What happens to the znode when its keeper is closed. `undo` deletes it only if the keeper has created it. */
+type Disposal = "delete" | "undo" | "leave";
 
 /** The result of the latest write, successful or not. */
 interface RevisionResult {
@@ -53,8 +57,14 @@ export class Keeper {
   readonly #adapter: DataAdapter | undefined;
   readonly #wakeup = new Notifier();
   readonly #stop = new AbortController();
-  readonly #ended: Promise<void>;
+  /** Aborts when the loop and its cleanup have finished. */
+  readonly #done = new AbortController();
+  readonly #siblings: Siblings | undefined;
+  readonly #stopAdapter: (() => void) | undefined;
+  #closed: Promise<void> | undefined;
   readonly #ownership: Ownership;
+  /** The latest session in which the loop has run. */
+  #session: Session | undefined;
   #node: OwnNode | undefined;
   #desired: { readonly data: Data; readonly revision: number };
   /** The data of the last successful write. */
@@ -66,7 +76,9 @@ export class Keeper {
   #unreadableSince: number | undefined;
   #touchTimer: ReturnType<typeof setTimeout> | undefined;
   #isTouchDue = false;
-  #leaveNode = false;
+  #disposal: Disposal = "delete";
+  /** Whether the znode may be the work of another process or call. */
+  #isInherited = false;
 
   /** @throws InvalidArgumentError */
   constructor(
@@ -85,7 +97,15 @@ export class Keeper {
     recordCaller(this);
     this.#gate =
       healthCheck && inBackground(() => new HealthGate(healthCheck, () => this.#wakeup.notify(), client.logger));
-    this.#ended = inBackground(() => this.#run());
+    if (!this.#ownership.hasUniqueName) {
+      this.#siblings = new Siblings(client, creation.path, {
+        isClosing: () => this.#stop.signal.aborted,
+        hasNode: () => !this.#stop.signal.aborted && this.#node !== undefined,
+        wake: () => this.#wakeup.notify(),
+      });
+    }
+    this.#stopAdapter = inBackground(() => adapter?.watch(() => this.#touch()));
+    void inBackground(() => this.#run());
   }
 
   get data(): Data {
@@ -123,17 +143,47 @@ export class Keeper {
     });
   }
 
-  /** @param options with `leaveNode`, the znode is not deleted */
-  close({ leaveNode = false }: { readonly leaveNode?: boolean } = {}): Promise<void> {
-    this.#leaveNode ||= leaveNode;
+  /** Stops all writes except the cleanup. */
+  close(disposal: Disposal): Promise<void> {
+    if (this.#closed === undefined || disposal === "leave") this.#disposal = disposal;
     this.#stop.abort();
     this.#wakeup.notify();
-    return this.#ended;
+    this.#closed ??= this.#awaitCleanup();
+    return this.#closed;
+  }
+
+  /**
+   * An ephemeral znode ends with its session. The delete of any other znode continues in later sessions, but the caller
+   * does not wait for a quorum. The wait follows the session's deadline and not its end, because a session that a
+   * read-only server has opened is never valid, and does not end either.
+   */
+  async #awaitCleanup(): Promise<void> {
+    const { signal: done } = this.#done;
+    const session = this.#session;
+    const { isEphemeral } = this.#ownership;
+    const timeLeftMs = (): number => (session === undefined ? 0 : session.validUntil - coreOf(session).nowMs);
+    while (!done.aborted && timeLeftMs() > 0) await pause(timeLeftMs(), done, session?.signal);
+    await pause(nextSessionWaitMs, done, isEphemeral && this.#mayExist ? session?.signal : undefined);
+    if (!done.aborted && !isEphemeral && this.#mayExist && this.#disposal !== "leave") {
+      routine(this.#client.logger).warn(
+        `${this.#creation.path} is not deleted yet; the client deletes it when it reconnects`,
+      );
+    }
+    this.#end();
+  }
+
+  /** Idempotent. The cleanup may still be running. */
+  #end(): void {
+    if (this.state.value.kind === "closed") return;
+    this.#gate?.stop();
+    this.#stopAdapter?.();
+    this.#setState({ kind: "closed" });
+    this.state.end();
+    for (const settle of this.#writers.keys()) settle(undefined);
   }
 
   async #run(): Promise<void> {
     const { signal } = this.#stop;
-    const stopWatching = this.#adapter?.watch(() => this.#touch());
     while (!signal.aborted && this.#client.state !== "closed") {
       try {
         const session = await this.#client.whenConnected({ signal });
@@ -143,15 +193,15 @@ export class Keeper {
       }
     }
     this.#gate?.stop();
-    stopWatching?.();
-    if (signal.aborted && !this.#leaveNode) await this.#removeOnClose();
-    this.#setState({ kind: "closed" });
-    this.state.end();
-    for (const settle of this.#writers.keys()) settle(undefined);
+    if (signal.aborted && this.#disposal !== "leave") await this.#removeOnClose();
+    this.#siblings?.leave();
+    this.#end();
+    this.#done.abort();
   }
 
   /** Resolves when the keeper is closed. Rejects when the session ends or the server returns an error. */
   async #runSession(session: Session): Promise<void> {
+    this.#session = session;
     const wake = (): void => this.#wakeup.notify();
     const removeListener = onAbort(session.signal, wake);
     // A session can outlive a restore from a backup, and no watch reports data that was rolled back.
@@ -175,6 +225,9 @@ export class Keeper {
           const node = this.#node;
           await onBehalfOf(this.#writers.keys(), () => this.#maintain(node));
         } else if (this.#gate !== undefined && this.#gate.isHealthy === undefined) {
+          await this.#wakeup.wait();
+        } else if (this.#siblings?.some("isClosing")) {
+          // Its cleanup would delete the znode that this keeper adopts.
           await this.#wakeup.wait();
         } else {
           await onBehalfOf(this.#wasCreated ? this.#writers.keys() : [this], () => this.#create(session));
@@ -205,7 +258,7 @@ export class Keeper {
     }
     const { data, revision } = this.#desired;
     const stored = this.#storedForm(data);
-    const result = await createNode(session, this.#creation, stored, this.#ownership);
+    const result = await createNode(session, this.#creation, stored, this.#ownership, this.#stop.signal);
     if (result.kind === "occupied") {
       const { stat, error } = result;
       const waitMs = stat === undefined ? this.#unreadableWaitMs(session) : undefined;
@@ -227,6 +280,7 @@ export class Keeper {
     const { path, stat } = result;
     this.#node = { session, path };
     this.#wasCreated = true;
+    this.#isInherited = result.isInherited;
     this.#ownership.wrote(stat);
     if (result.unmarked !== undefined) {
       const message = `cannot mark the takeover of ${path}: an older process that is still running may overwrite it`;
@@ -324,12 +378,12 @@ export class Keeper {
     const { data, revision } = this.#desired;
     const stored = this.#storedForm(data);
     try {
-      if (!(await writeOwn(node, this.#ownership, stored))) return false;
+      if (!(await writeOwn(node, this.#ownership, stored, this.#stop.signal))) return false;
       this.#isTouchDue = stored !== this.#storedForm(data);
       this.#accepted = data;
       this.#recordWrite({ revision });
     } catch (error) {
-      if (!isPermanentError(error)) throw error;
+      if (this.#stop.signal.aborted || !isPermanentError(error)) throw error;
       this.#isTouchDue = false;
       // Discard the rejected data, or the next session could not create the node at all.
       if (this.#desired.revision === revision) this.#desired = { data: this.#accepted, revision };
@@ -367,54 +421,50 @@ export class Keeper {
     this.#touchTimer.unref();
   }
 
-  /** Whether a znode of this keeper may exist. A create whose response was lost can outlive its session. */
+  /** Whether a znode of this keeper may exist. A sequential create finds out its own outcome. */
   get #mayExist(): boolean {
-    return this.#node !== undefined || (!isSessionBound(this.#creation) && this.#ownership.isUnconfirmed);
+    return this.#node !== undefined || (this.#ownership.isUnconfirmed && !this.#ownership.hasUniqueName);
   }
 
   async #remove(session: Session): Promise<true> {
-    if (this.#mayExist) await removeOwn({ session, path: this.#node?.path ?? this.#creation.path }, this.#ownership);
+    const node = { session, path: this.#node?.path ?? this.#creation.path };
+    const isShared = this.#ownership.isEphemeral && this.#siblings?.some("hasNode");
+    if (this.#mayExist && !isShared) {
+      if (this.#disposal === "undo" && this.#isInherited) logLeft(node);
+      else await removeOwn(node, this.#ownership);
+    }
     this.#node = undefined;
     return true;
   }
 
-  /**
-   * An ephemeral znode ends with its session. The delete of any other znode continues in later sessions, but the caller
-   * does not wait for the end of an outage.
-   */
   async #removeOnClose(): Promise<void> {
-    if (!this.#mayExist) return;
+    const session = this.#session;
+    if (session === undefined || !this.#mayExist) return;
     const client = this.#client;
-    const { path } = this.#creation;
-    const isEphemeral = isSessionBound(this.#creation);
-    const session = (isEphemeral && this.#node?.session) || client.session;
-    const done = new AbortController();
-    const removing = isEphemeral
-      ? this.#remove(session)
-      : retryAcrossSessions(client, undefined, (next) => this.#remove(next));
-    void removing
-      .catch((error: unknown) => {
-        if (!isEphemeral || !(session.signal.aborted || error instanceof SessionExpiredError)) {
-          client.logger.error(`failed to delete ${path}`, { error });
-        }
-      })
-      .finally(() => done.abort());
-    await untilAborted(done.signal, session.signal);
-    if (isEphemeral) return;
-    await pause(nextSessionWaitMs, done.signal);
-    if (!done.signal.aborted)
-      routine(client.logger).warn(`${path} is not deleted yet; the client deletes it when it reconnects`);
+    const { isEphemeral } = this.#ownership;
+    try {
+      await (isEphemeral
+        ? this.#remove(session)
+        : retryAcrossSessions(client, undefined, (next) => this.#remove(next)));
+    } catch (error) {
+      if (isEphemeral && (session.signal.aborted || error instanceof SessionExpiredError)) return;
+      client.logger.error(`failed to delete ${this.#creation.path}`, { error });
+    }
   }
 
   async #handleError(error: Error): Promise<void> {
     const { logger } = this.#client;
     const isSessionOver = error instanceof SessionExpiredError || error instanceof ClosedError;
     if (isSessionOver) {
-      if (isSessionBound(this.#creation)) this.#node = undefined;
+      if (isSessionBound(this.#creation)) {
+        this.#node = undefined;
+        this.#ownership.removed();
+      }
       const isGone = isSessionBound(this.#creation) && this.state.value.kind === "present";
       if (isGone) this.#setState({ kind: "absent", reason: "session-lost" });
       return;
     }
+    if (this.#stop.signal.aborted) return;
     const { path } = this.#creation;
     const isFailedDelete = this.#gate?.isHealthy === false && this.#mayExist;
     if (isFailedDelete) logger.error(`failed to delete ${path} after a failed health check; retrying`, { error });

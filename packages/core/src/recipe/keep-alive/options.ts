@@ -10,7 +10,7 @@ import {
 import { checkInteger, invalidArgument } from "../../arguments/ranges.ts";
 import type { CallOptions } from "../../async/deadline.ts";
 import { InvalidArgumentError } from "../../errors/client-errors.ts";
-import type { CreateOptions } from "../../operations/creation.ts";
+import type { CreateNodeOptions } from "../../operations/creation.ts";
 import type { HealthCheck } from "./health-check.ts";
 
 /**
@@ -53,10 +53,10 @@ export interface Creation {
   readonly path: string;
   readonly mode: KeepMode;
   readonly ttlMs: number | undefined;
-  readonly options: CreateOptions;
+  readonly options: CreateNodeOptions;
 }
 
-const modes: Record<KeepMode, NonNullable<CreateOptions["mode"]>> = {
+const modes: Record<KeepMode, NonNullable<CreateNodeOptions["mode"]>> = {
   ephemeral: "ephemeral",
   "ephemeral-sequential": "ephemeral-sequential",
   ttl: "persistent",
@@ -76,10 +76,8 @@ export function creationOf(path: string, data: Data, options: KeepOptions): Crea
     throw new InvalidArgumentError(`option "ttlMs" requires mode "ttl", got mode "${mode}"`, context);
   validatePath(path, "keep");
   bytesOf(data, context);
-  const created: CreateOptions = {
+  const created: CreateNodeOptions = {
     mode: modes[mode],
-    parents: "container",
-    ...(mode === "ephemeral-sequential" && { protected: true }),
     ...(ttlMs !== undefined && { ttlMs }),
     ...(acl !== undefined && { acl }),
   };

@@ -1,8 +1,17 @@
-import type { Stat } from "@quorate/protocol";
+import { ErrorCode, type Stat } from "@quorate/protocol";
 import type { Data } from "../../arguments/arguments.ts";
 import { ConnectionLossError } from "../../errors/client-errors.ts";
-import { BadVersionError, NoAuthError, NoNodeError, NotEmptyError, ServerError } from "../../errors/server-errors.ts";
-import { type Session } from "../../session/session.ts";
+import { hasUnknownOutcome } from "../../errors/outcome.ts";
+import {
+  BadVersionError,
+  errorFromServer,
+  NoAuthError,
+  NoNodeError,
+  NotEmptyError,
+} from "../../errors/server-errors.ts";
+import { beforeLateWrite } from "../../operations/request-executor.ts";
+import { coreOf, type Session } from "../../session/session.ts";
+import { unlessAborted } from "../cleanup.ts";
 import { retryInSession } from "../retry.ts";
 import { Ownership } from "./ownership.ts";
 
@@ -12,13 +21,16 @@ export interface OwnNode {
   readonly path: string;
 }
 
-/** @returns false, without writing, if the znode is gone or now belongs to another process */
-export async function writeOwn(node: OwnNode, ownership: Ownership, data: Data): Promise<boolean> {
+/**
+ * @returns false, without writing, if the znode is gone or now belongs to another process
+ * @throws the errors of any write; the signal's reason
+ */
+export async function writeOwn(node: OwnNode, ownership: Ownership, data: Data, signal: AbortSignal): Promise<boolean> {
   const result = await changeOwn(node, ownership, async (version) => {
     try {
-      ownership.wrote(await node.session.set(node.path, data, { version }));
+      ownership.wrote(await node.session.set(node.path, data, { version, ...unlessAborted(signal) }));
     } catch (error) {
-      if (!(error instanceof ServerError)) ownership.unconfirmed(data);
+      if (hasUnknownOutcome(error)) ownership.unconfirmed(data);
       throw error;
     }
   });
@@ -26,18 +38,27 @@ export async function writeOwn(node: OwnNode, ownership: Ownership, data: Data):
 }
 
 /**
- * Deletes the znode unless it is gone or now belongs to another process. Retries transient errors until the session
- * ends.
+ * Deletes the znode unless it is gone or now belongs to another process. Without proof of ownership, it leaves the
+ * znode and logs that. Retries transient errors until the session ends.
  *
  * @throws a permanent error; the error that ended the session
  */
 export async function removeOwn(node: OwnNode, ownership: Ownership): Promise<void> {
   const { session, path } = node;
+  const core = coreOf(session);
+  const remove = async (version: number | undefined): Promise<void> => {
+    if (!ownership.hasProof) return logLeft(node);
+    // The version alone would also match a znode that another process has created during the delay.
+    const recheck = async (): Promise<void> => {
+      if ((await changeOwn(node, ownership, async () => {})) !== true) throw errorFromServer(ErrorCode.NO_NODE, {});
+    };
+    await session.delete(path, { version, ...{ [beforeLateWrite]: recheck } });
+  };
   try {
     await retryInSession(session, async () => {
-      // The write may still be in flight.
-      if (ownership.isUnconfirmed) await session.sync(path, { quorum: true });
-      const result = await changeOwn(node, ownership, (version) => session.delete(path, { version }));
+      // A write may still be in flight, and a read-only server may not have the znode yet.
+      if (ownership.isUnconfirmed || core.info?.readOnly) await session.sync(path, { quorum: true });
+      const result = await changeOwn(node, ownership, remove);
       if (result instanceof NoAuthError) throw result;
     });
   } catch (error) {
@@ -45,6 +66,10 @@ export async function removeOwn(node: OwnNode, ownership: Ownership): Promise<vo
     if (!(error instanceof NotEmptyError)) throw error;
   }
   ownership.removed();
+}
+
+export function logLeft({ session, path }: OwnNode): void {
+  coreOf(session).logger.warn(`left ${path} in place: there is no proof that this call created it`);
 }
 
 /**

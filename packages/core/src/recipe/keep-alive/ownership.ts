@@ -5,6 +5,7 @@ import { catchNoAuth, ignoreNoNode, NodeExistsError, ServerError } from "../../e
 import { statAt } from "../../operations/transaction.ts";
 import type { Session } from "../../session/session.ts";
 import { joinPath } from "../../znode/path.ts";
+import { unlessAborted } from "../cleanup.ts";
 import { isStoredIn } from "../compare-and-set.ts";
 import { retryInSession } from "../retry.ts";
 import { type Creation, isSessionBound } from "./options.ts";
@@ -37,6 +38,8 @@ export class Ownership {
   /** The data of a write whose response was lost. */
   #unconfirmed: { readonly data: Data } | undefined;
   #hasYielded = false;
+  /** Whether only equal data suggests that the znode is this keeper's. */
+  #isAssumed = false;
   /**
    * The znodes that this keeper wrote or took over, oldest first. Zxids repeat after a restore, so their order cannot
    * identify these.
@@ -100,6 +103,11 @@ export class Ownership {
     this.#unconfirmed = { data };
   }
 
+  /** Records a create or a takeover that the server has confirmed. */
+  claimed(): void {
+    this.#isAssumed = false;
+  }
+
   wrote(stat: Stat): void {
     this.#isStarting = false;
     this.#unconfirmed = undefined;
@@ -116,6 +124,11 @@ export class Ownership {
     this.#unconfirmed = undefined;
   }
 
+  /** Whether a znode that `isOwn()` accepts may be deleted. Another process can store equal data, so that is no proof. */
+  get hasProof(): boolean {
+    return !this.#isAssumed;
+  }
+
   /** Whether this is the znode of the last write, and no other process has taken it over. */
   isIntact(stat: Stat): boolean {
     return this.#written !== undefined && this.#isUnchanged(this.#written, stat) && !this.#precedesClaim(stat);
@@ -126,14 +139,20 @@ export class Ownership {
     return czxid === this.#written?.czxid && mzxid < this.#written.mzxid;
   }
 
-  /** Like `isIntact()`, but also recognizes a write whose response was lost. */
+  /**
+   * Like `isIntact()`, but also recognizes a write whose response was lost: an ephemeral znode by its session, and any
+   * other by its data, which ends `hasProof`.
+   */
   async isOwn(session: Session, stat: Stat): Promise<boolean> {
     if (this.isIntact(stat)) return true;
-    if (this.#unconfirmed === undefined || isSessionBound(this.#creation)) return false;
+    if (this.#unconfirmed === undefined) return false;
+    if (this.isEphemeral) return stat.ephemeralOwner === session.id;
     const { path } = this.#creation;
     const data = bytesOf(this.#unconfirmed.data, { op: "keep", path }) ?? new Uint8Array();
     const node = await catchNoAuth(ignoreNoNode(retryInSession(session, () => session.get(path))));
-    return node !== "unreadable" && node?.stat.mzxid === stat.mzxid && isStoredIn(node, data);
+    const isEqual = node !== "unreadable" && node?.stat.mzxid === stat.mzxid && isStoredIn(node, data);
+    this.#isAssumed ||= isEqual;
+    return isEqual;
   }
 
   async ownerOf(session: Session, stat: Stat): Promise<Owner> {
@@ -210,19 +229,23 @@ function isProvisional({ ephemeralOwner, version, cversion, czxid, mzxid, pzxid 
  * reclaims it, because that process may only be unhealthy or disconnected.
  *
  * @returns undefined if the znode cannot be created with the mark
- * @throws NodeExistsError; a transient error; session expiry
+ * @throws NodeExistsError; a transient error; session expiry; the signal's reason
  */
-export async function createProvisional(session: Session, creation: Creation, data: Data): Promise<Stat | undefined> {
+export async function createProvisional(
+  session: Session,
+  creation: Creation,
+  data: Data,
+  signal: AbortSignal,
+): Promise<Stat | undefined> {
   if (creation.mode === "container" || !session.capabilities.has("transactions")) return undefined;
-  const { path } = creation;
-  const { parents: _, ...options } = creation.options;
+  const { path, options } = creation;
   const mark = markOf(session, path);
   const transaction = session.transaction().create(path, data, options);
   // An ephemeral znode cannot have children.
   if (isSessionBound(creation)) transaction.set(path, data);
   else transaction.create(mark, null, { acl: options.acl }).delete(mark);
   try {
-    return statAt(await transaction.set(path, data).commit(), -1);
+    return statAt(await transaction.set(path, data).commit(unlessAborted(signal)), -1);
   } catch (error) {
     if (error instanceof NodeExistsError || !(error instanceof ServerError) || isTransientError(error)) throw error;
     return undefined;
@@ -232,27 +255,31 @@ export async function createProvisional(session: Session, creation: Creation, da
 /**
  * Overwrites this version of another process's persistent, container or TTL znode, in a way that the process detects.
  *
- * @throws the errors of any write
+ * @throws the errors of any write; the signal's reason
  */
-export async function takeOver(session: Session, creation: Creation, data: Data, { version }: Stat): Promise<Stat> {
+export async function takeOver(
+  session: Session,
+  creation: Creation,
+  data: Data,
+  { version }: Stat,
+  signal: AbortSignal,
+): Promise<Stat> {
   const { path } = creation;
   const mark = markOf(session, path);
-  if (!isMarkable(creation)) return session.set(path, data, { version });
+  const write = (): Promise<Stat> => session.set(path, data, { version, ...unlessAborted(signal) });
+  if (!isMarkable(creation)) return write();
   const { acl } = creation.options;
   if (session.capabilities.has("transactions")) {
-    return statAt(
-      await session.transaction().create(mark, null, { acl }).delete(mark).set(path, data, { version }).commit(),
-      -1,
-    );
+    const transaction = session.transaction().create(mark, null, { acl }).delete(mark).set(path, data, { version });
+    return statAt(await transaction.commit(unlessAborted(signal)), -1);
   }
-  await retryInSession(session, () => session.create(mark, null, { mode: "ephemeral", acl })).catch(
-    (error: unknown) => {
-      // An earlier attempt lost its connection.
-      if (!(error instanceof NodeExistsError)) throw error;
-    },
-  );
+  const createMark = () => session.create(mark, null, { mode: "ephemeral", acl, ...unlessAborted(signal) });
+  await retryInSession(session, createMark, signal).catch((error: unknown) => {
+    // In both cases, an earlier attempt may have created the mark.
+    if (!(error instanceof NodeExistsError || signal.aborted)) throw error;
+  });
   await ignoreNoNode(retryInSession(session, () => session.delete(mark)));
-  return session.set(path, data, { version });
+  return write();
 }
 
 function markOf(session: Session, path: string): string {

@@ -1,0 +1,43 @@
+import type { Client } from "../../client/client.ts";
+import { sharedState } from "../../runtime/realm.ts";
+
+/** One of a client's keepers of the same path. */
+export interface Sibling {
+  /** Whether it is closed, and its cleanup has not finished. */
+  isClosing(): boolean;
+  /** Whether it is open and has a znode. */
+  hasNode(): boolean;
+  /** Called when another sibling has finished its cleanup. */
+  wake(): void;
+}
+
+const keepers = sharedState("keepers", () => new WeakMap<Client, Map<string, Set<Sibling>>>());
+
+/**
+ * The other keepers of a path in the same client, such as that of a call that timed out and that of its retry. They
+ * share a session, so the server cannot tell their znodes apart.
+ */
+export class Siblings {
+  readonly #paths: Map<string, Set<Sibling>>;
+  readonly #path: string;
+  readonly #all: Set<Sibling>;
+  readonly #self: Sibling;
+
+  constructor(client: Client, path: string, self: Sibling) {
+    this.#paths = keepers.get(client) ?? new Map();
+    this.#path = path;
+    this.#all = this.#paths.get(path) ?? new Set();
+    this.#self = self;
+    keepers.set(client, this.#paths.set(path, this.#all.add(self)));
+  }
+
+  some(condition: "isClosing" | "hasNode"): boolean {
+    return [...this.#all].some((sibling) => sibling !== this.#self && sibling[condition]());
+  }
+
+  leave(): void {
+    this.#all.delete(this.#self);
+    if (this.#all.size === 0) this.#paths.delete(this.#path);
+    for (const sibling of this.#all) sibling.wake();
+  }
+}
