@@ -9,6 +9,8 @@ export function slowTransport(bytesPerMs: number): Transport {
     connect: (target, events) => {
       const stream = transport.connect(target, events);
       let freeAt = 0;
+      // Timers that are due within one millisecond may fire in any order, but the bytes must stay in order.
+      const unsent: Uint8Array[] = [];
       return {
         queuedBytes: 0,
         write: (bytes) => {
@@ -16,7 +18,8 @@ export function slowTransport(bytesPerMs: number): Transport {
           for (let at = 0; at < bytes.length; at += bytesPerMs * 10) {
             const part = bytes.slice(at, at + bytesPerMs * 10);
             freeAt = Math.max(freeAt, performance.now()) + part.length / bytesPerMs;
-            setTimeout(() => stream.write(part), freeAt - performance.now());
+            unsent.push(part);
+            setTimeout(() => stream.write(unsent.shift() as Uint8Array), freeAt - performance.now());
           }
         },
         destroy: () => stream.destroy(),
