@@ -131,6 +131,25 @@ test("the native driver rejects requests once 64 MiB are buffered for the server
   expect(await failureOf(client.exists("/a"))).toMatchObject({ code: "CONNECTION_LOSS", outcome: "not-applied" });
 });
 
+test("the native driver keeps at most 1,000 requests in flight, and pings ahead of the others", async () => {
+  const held: (() => void)[] = [];
+  let heldAtPing: number | undefined;
+  await using server = await ScriptedTcpServer.start({
+    respond: ({ type, xid, reply }) => {
+      const respond = (): void => reply(xid, type === OpCode.exists ? ErrorCode.NO_NODE : 0);
+      if (type === OpCode.exists && heldAtPing === undefined) return void held.push(respond);
+      if (type === OpCode.ping && held.length >= 1000) {
+        heldAtPing = held.length;
+        for (const each of held.splice(0)) each();
+      }
+      respond();
+    },
+  });
+  await using client = await connect(server.connectString, { driver: native() });
+  await Promise.all(Array.from({ length: 1500 }, () => client.exists("/a")));
+  expect(heldAtPing).toBe(1000);
+});
+
 test("the native driver supports a TTL that exceeds 32 bits", async () => {
   await using server = await EmbeddedServer.start();
   await using client = await connect(server.connectString, { driver: native() });
