@@ -10,6 +10,7 @@ import {
   ServerClock,
   statAt,
   timers,
+  unlessAborted,
 } from "@quorate/core/internal";
 import {
   acquireLease,
@@ -226,7 +227,7 @@ export class Participant {
   }
 
   async #touch(lease: NodeLease): Promise<Stat> {
-    return statAt(await lease.transaction().set(lease.path, this.#job.id).commit(), 0);
+    return statAt(await lease.transaction().set(lease.path, this.#job.id).commit(unlessAborted(this.#job.signal)), 0);
   }
 
   async #run(lease: NodeLease, session: Session, run: ClaimedRun): Promise<void> {

@@ -366,9 +366,9 @@ describe("AtomicCounter with signal and timeoutMs", () => {
     const [results, awaited] = [failureOf(counter.increment()), counter.increment({ timeoutMs: 60_000 })];
     expect(await results).toMatchObject({ code: "CONNECTION_LOSS", outcome: "unknown" });
     server.thaw();
-    // Both changes shared one write, so the first was applied too.
-    expect(await awaited).toMatchObject({ before: 3n, after: 4n });
-    expect(await counter.increment()).toMatchObject({ before: 4n, after: 5n });
+    // Both changes shared one write, but the change of the failed call is not sent again.
+    expect(await awaited).toMatchObject({ before: 2n, after: 3n });
+    expect(await counter.increment()).toMatchObject({ before: 3n, after: 4n });
   });
 
   test("increment() and get() reject with CLOSED after the client is closed", async ({ zookeeper }) => {

@@ -5,7 +5,7 @@ import { ConnectionLossError } from "../errors/client-errors.ts";
 import { ignoreNoNode } from "../errors/server-errors.ts";
 import { joinPath, nodeName, parentPath, prefixesOf } from "../znode/path.ts";
 import { quorumRead } from "./quorum-read.ts";
-import type { RequestExecutor } from "./request-executor.ts";
+import { beforeLateWrite, type InternalCallOptions, type RequestExecutor } from "./request-executor.ts";
 import type { BasicOperations, Created } from "./znode-types.ts";
 
 /** Returns `_c_<uuid>-name` in the same parent. This is Curator's convention, so its tools recognize such names. */
@@ -23,7 +23,8 @@ export interface ProtectedCreate {
   readonly owner: (() => bigint | undefined) | undefined;
   /** If it can back off, the search continues until the outcome is known or the session ends. */
   readonly executor: Pick<RequestExecutor, "backOff">;
-  readonly options: CallOptions;
+  /** `beforeLateWrite` can prevent another create, but never the search. */
+  readonly options: InternalCallOptions;
 }
 
 /**
@@ -32,13 +33,17 @@ export interface ProtectedCreate {
  * the leader. A znode that belongs to an earlier session is about to expire, so it is deleted and created again.
  */
 export async function createProtected(attempt: ProtectedCreate): Promise<Created> {
-  const { operations, path, create, owner, executor, options } = attempt;
+  const { operations, path, create, owner, executor } = attempt;
+  const recheck = attempt.options[beforeLateWrite];
   let lost: ConnectionLossError | undefined;
-  for (let failures = 0; ; ) {
+  for (let failures = 0, isLate = false; ; isLate = true) {
+    if (isLate && lost === undefined) await recheck?.();
     try {
-      const found = lost === undefined ? undefined : await find(operations, path, options);
+      if (lost === undefined) return await create();
+      const options = { ...attempt.options, [beforeLateWrite]: undefined };
+      const found = await find(operations, path, options);
       lost = undefined;
-      if (found === undefined) return await create();
+      if (found === undefined) continue;
       if (owner === undefined || found.stat.ephemeralOwner === owner()) return found;
       await ignoreNoNode(operations.delete(found.path, options));
     } catch (error) {
@@ -48,7 +53,7 @@ export async function createProtected(attempt: ProtectedCreate): Promise<Created
       else if (backOff === undefined) throw lost ?? error;
       else if (error instanceof ConnectionLossError) continue;
       else if (lost === undefined) throw error;
-      else await backOff(error, failures++, options.signal);
+      else await backOff(error, failures++, attempt.options.signal);
     }
   }
 }

@@ -324,7 +324,7 @@ async function statOf(route: Route, path: string): Promise<Stat | undefined> {
  * sent.
  */
 export function withWriteDeadline<T>(
-  callOptions: CallOptions,
+  callOptions: InternalCallOptions,
   { op, path }: CallTarget,
   run: (inner: InternalCallOptions) => Promise<T>,
 ): Promise<T> {
@@ -334,7 +334,7 @@ export function withWriteDeadline<T>(
   };
   // Lists the fields instead of spreading: adding a field to a copied object costs more than a microsecond.
   return withDeadline(callOptions, { op, path, outcome: () => outcome }, ({ signal, timeoutMs }) =>
-    run({ signal, timeoutMs, [sent]: onSent }),
+    run({ signal, timeoutMs, [sent]: onSent, [beforeLateWrite]: callOptions[beforeLateWrite] }),
   );
 }
 

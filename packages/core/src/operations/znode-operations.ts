@@ -31,6 +31,7 @@ import {
 import { createProtected, protectedPath } from "./protected-create.ts";
 import { quorumSync } from "./quorum-read.ts";
 import {
+  beforeLateWrite,
   errorTarget,
   type InternalCallOptions,
   isTraced,
@@ -151,6 +152,7 @@ export abstract class ZnodeOperations implements BasicOperations {
       } catch (error) {
         if (!(error instanceof NoNodeError) || parents === false) throw error;
         if (denied !== undefined) throw denied;
+        await callOptions[beforeLateWrite]?.();
         const { acl } = operation;
         const request = { op: "create2", data: this.executor.noData, flags: CreateMode.persistent } as const;
         const missing = ancestors(withServerPath(operation, this.executor.chroot).path);
@@ -160,6 +162,7 @@ export abstract class ZnodeOperations implements BasicOperations {
             ? createContainerOrPersistent(this.executor, path, acl, callOptions)
             : this.executor.call({ ...request, path, acl }, "write", callOptions),
         );
+        await callOptions[beforeLateWrite]?.();
       }
     }
   }

@@ -1,6 +1,6 @@
 import type { Client } from "../client/client.ts";
 import type { Logger } from "../diagnostics/logger.ts";
-import { SessionExpiredError } from "../errors/client-errors.ts";
+import { AbortedError, SessionExpiredError } from "../errors/client-errors.ts";
 import { NoNodeError } from "../errors/server-errors.ts";
 import { beforeLateWrite, type InternalCallOptions } from "../operations/request-executor.ts";
 import { batched, coreOf, type Session } from "../session/session.ts";
@@ -31,9 +31,23 @@ export function deleteEphemeral(session: Session, path: string, logger: Logger, 
  *
  * @throws the signal's reason
  */
-export function unlessAborted(signal: AbortSignal): InternalCallOptions {
-  signal.throwIfAborted();
-  return { [beforeLateWrite]: async () => signal.throwIfAborted() };
+export function unlessAborted(signal: AbortSignal | undefined): InternalCallOptions | undefined {
+  signal?.throwIfAborted();
+  return signal && { [beforeLateWrite]: async () => signal.throwIfAborted() };
+}
+
+/**
+ * The options for a write that several calls share. If one of them is abandoned, the write is not sent again and rejects
+ * with AbortedError. It was then not applied, so the other calls can form a new write.
+ *
+ * @throws AbortedError
+ */
+export function unlessAbandoned(isAbandoned: () => boolean): InternalCallOptions {
+  const check = (): void => {
+    if (isAbandoned()) throw new AbortedError("write: the call was abandoned", { op: "write", outcome: "not-applied" });
+  };
+  check();
+  return { [beforeLateWrite]: async () => check() };
 }
 
 const logged = new WeakSet<object>();

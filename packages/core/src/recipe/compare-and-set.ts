@@ -85,21 +85,27 @@ export async function compareAndSet(
   const { signal, timeoutMs } = options;
   const callOptions = { signal, timeoutMs };
   const guarded = options.isUnconditional === true ? undefined : base;
+  const recheck = (options as InternalCallOptions)[beforeLateWrite];
+  const session = recheck && client.session;
   let isOutdated = false;
   const checkBase = async (): Promise<void> => {
     if (guarded === undefined) return;
     isOutdated = !isSameWrite(await currentStat(client, path, callOptions), guarded.stat);
     if (isOutdated) throw new BadVersionError(ErrorCode.BAD_VERSION, { op: "set", path });
   };
+  const checkLate = async (): Promise<void> => {
+    await checkBase();
+    await recheck?.();
+  };
   const send = async (): Promise<Stat> => {
-    const writing: InternalCallOptions = { signal, timeoutMs, [beforeLateWrite]: checkBase };
+    const writing: InternalCallOptions = { signal, timeoutMs, [beforeLateWrite]: checkLate };
     if (transaction !== undefined) return transaction.commit(data, writing);
     if (base !== undefined)
       return client.set(path, data, Object.assign(writing, { [storedVersion]: base.stat.version }));
-    return (await client.create(path, data, { ...callOptions, parents, ...(acl && { acl }) })).stat;
+    return (await client.create(path, data, { ...writing, parents, ...(acl && { acl }) })).stat;
   };
   const write = async (): Promise<Stat> => {
-    if (guarded !== undefined && !isFresh(guarded)) await checkBase();
+    if (guarded !== undefined && !isFresh(guarded)) await checkLate();
     const stat = await send();
     if (guarded !== undefined) assertFollows(stat, guarded.stat, path);
     markFresh(stat);
@@ -133,6 +139,8 @@ export async function compareAndSet(
     if (outcome.kind !== "not-applied") return outcome;
     // The transaction sees the base's version, but a different write produced it: the data was restored from a backup.
     if (isOutdated) throw lost;
+    // A write of an earlier session may still be in flight. Only a retry on the same base would exclude it.
+    await recheck?.().catch((error: unknown) => Promise.reject(client.session === session ? error : lost));
   }
 }
 

@@ -25,7 +25,7 @@ import { checkClient } from "./check-client.ts";
  * lost connection after the reconnect, and other transient errors with backoff, whatever the client's `retry` option
  * says. The request must be idempotent, and must be sent through `session`.
  *
- * @param signal stops the backoff. Omit it for a cleanup, which must continue after the caller has stopped waiting.
+ * @param signal stops the retries. Omit it for a cleanup, which must continue after the caller has stopped waiting.
  * @throws ServerError; the error that ended the session; the signal's reason
  */
 export function retryInSession<T>(session: Session, request: () => Promise<T>, signal?: AbortSignal): Promise<T> {
@@ -44,6 +44,7 @@ async function retryAfter<T>(
 ): Promise<T> {
   for (let failures = 0, last = firstError; ; ) {
     if (!(last instanceof ConnectionLossError)) await coreOf(session).backOff(last, failures++, signal);
+    signal?.throwIfAborted();
     try {
       return await request();
     } catch (error) {

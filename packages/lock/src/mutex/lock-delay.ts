@@ -5,6 +5,8 @@ import {
   NoNodeError,
   type Session,
   SessionExpiredError,
+  type Transaction,
+  type Znode,
 } from "@quorate/core";
 import {
   catchNoAuth,
@@ -14,8 +16,9 @@ import {
   parentPath,
   pause,
   requireCapability,
+  unlessAborted,
 } from "@quorate/core/internal";
-import { deleteOwnNode, ignoreNoNode, retryInSession } from "@quorate/core/recipe";
+import { deleteOwnNode, ignoreNoNode, readNewest, retryInSession } from "@quorate/core/recipe";
 import { wasEvicted } from "../lock.ts";
 import type { Attempt } from "./layers.ts";
 
@@ -76,11 +79,11 @@ class HoldMarker {
    * @throws LeaseLostError; the signal's reason; the error that ended the session; ServerError
    */
   async claim(lease: Lease, delayMs: number, signal: AbortSignal | undefined): Promise<void> {
-    let isOurs = await this.#create(lease);
+    let isOurs = await this.#create(lease, signal);
     while (!isOurs) {
       await pauseWhileHeld(lease, delayMs, signal);
       // Another client may have deleted the marker in the meantime.
-      isOurs = (await this.#replace(lease)) || (await this.#create(lease));
+      isOurs = (await this.#replace(lease, signal)) || (await this.#create(lease, signal));
     }
     this.#isClaimed = true;
     signal?.throwIfAborted();
@@ -103,29 +106,42 @@ class HoldMarker {
   }
 
   /** @returns false if there is no marker */
-  async #replace(lease: Lease): Promise<boolean> {
+  async #replace(lease: Lease, signal: AbortSignal | undefined): Promise<boolean> {
     // The old marker's ACL may forbid writes, but every contender may delete and create children here. So replace the
     // marker.
-    const replacing = retryInSession(this.#session, () =>
-      lease.transaction().delete(this.#path).create(this.#path, nodeName(this.#holderPath)).commit(),
-    );
+    const replacing = this.#write(() => lease.transaction().delete(this.#path), signal);
     return (await ignoreNoNode(replacing)) !== undefined;
   }
 
   /** @returns false if another holder left its marker behind */
-  async #create(lease: Lease): Promise<boolean> {
+  async #create(lease: Lease, signal: AbortSignal | undefined): Promise<boolean> {
     try {
-      await retryInSession(this.#session, () =>
-        lease.transaction().create(this.#path, nodeName(this.#holderPath)).commit(),
-      );
+      await this.#write(() => lease.transaction(), signal);
       return true;
     } catch (error) {
       if (!(error instanceof NodeExistsError)) throw error;
       // The marker is ours if the response to an earlier create was lost.
-      const reading = retryInSession(this.#session, () => this.#session.get(this.#path));
-      const marker = await ignoreNoNode(catchNoAuth(reading));
-      return typeof marker === "object" && Buffer.from(marker.data ?? []).toString() === nodeName(this.#holderPath);
+      return this.#isOurs(() => this.#session.get(this.#path));
     }
+  }
+
+  /** Adds the marker's create to a transaction, and commits it. */
+  async #write(begin: () => Transaction, signal: AbortSignal | undefined): Promise<true> {
+    const commit = () => begin().create(this.#path, nodeName(this.#holderPath)).commit(unlessAborted(signal));
+    try {
+      await retryInSession(this.#session, commit, signal);
+      return true;
+    } catch (error) {
+      // The response to an earlier attempt may have been lost. The release must then delete the marker.
+      if (signal?.aborted === true)
+        this.#isClaimed = await this.#isOurs(() => readNewest(this.#session, this.#path, {}));
+      throw error;
+    }
+  }
+
+  async #isOurs(read: () => Promise<Znode | undefined>): Promise<boolean> {
+    const marker = await ignoreNoNode(catchNoAuth(retryInSession(this.#session, read)));
+    return typeof marker === "object" && Buffer.from(marker.data ?? []).toString() === nodeName(this.#holderPath);
   }
 }
 

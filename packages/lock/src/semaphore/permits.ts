@@ -1,5 +1,5 @@
 import { type Client, type Created, NoNodeError, type Session, type Watch } from "@quorate/core";
-import { confirmSession, joinPath, LatestValue, nodeName, onAbort } from "@quorate/core/internal";
+import { confirmSession, joinPath, LatestValue, nodeName, onAbort, unlessAborted } from "@quorate/core/internal";
 import { deleteOwnNode, retryInSession, sortContenders } from "@quorate/core/recipe";
 import { readLimit, type SharedLimit } from "./limit.ts";
 
@@ -88,6 +88,7 @@ export class Permits {
         mode: "ephemeral-sequential",
         protected: true,
         parents: "container",
+        ...unlessAborted(signal),
       });
     const creating = Array.from({ length: permits }, () => retryInSession(session, create, signal));
     const counting = this.count(session).catch(() => undefined);

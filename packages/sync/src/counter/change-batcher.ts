@@ -1,4 +1,4 @@
-import { type Acl, type Client, type Znode } from "@quorate/core";
+import { AbortedError, type Acl, type Client, type Znode } from "@quorate/core";
 import {
   asNotApplied,
   callOptionNames,
@@ -11,6 +11,7 @@ import {
   readBase,
   recordCaller,
   timers,
+  unlessAbandoned,
   withCallerSignal,
 } from "@quorate/core/internal";
 import { type CallOptions, compareAndSet, readNewest } from "@quorate/core/recipe";
@@ -35,6 +36,7 @@ export interface PendingChange {
   readonly step: (before: bigint) => bigint;
   /** Whether to create a missing znode even if the value does not change. */
   readonly creates: boolean;
+  readonly isWanted: (() => boolean) | undefined;
   readonly resolve: (change: CounterChange) => void;
   readonly reject: (error: unknown) => void;
   /** Whether it is part of a request that may be in flight. */
@@ -69,6 +71,13 @@ function planOf(changes: readonly Pick<PendingChange, "step" | "creates">[], num
     }
   });
   return { after: before, results, writes };
+}
+
+export const whileWanted: unique symbol = Symbol("whileWanted");
+
+export interface ChangeOptions extends CallOptions {
+  /** Called before each send. False withdraws the change. Unlike a signal, it keeps the result of a write in flight. */
+  readonly [whileWanted]?: () => boolean;
 }
 
 interface ChangeBatcherOptions {
@@ -114,6 +123,7 @@ export class ChangeBatcher {
             options: inner,
             step,
             creates,
+            isWanted: (callOptions as ChangeOptions)[whileWanted],
             resolve: (change) => {
               waiting.isSettled = true;
               removeListener();
@@ -186,7 +196,8 @@ export class ChangeBatcher {
       return await onBehalfOf(batch, () => this.#write(batch, base.node));
     } catch (error) {
       this.#known = undefined;
-      this.#fail(batch, error);
+      if (error instanceof AbortedError) this.#requeue(batch);
+      else this.#fail(batch, error);
       return true;
     }
   }
@@ -213,8 +224,19 @@ export class ChangeBatcher {
       for (const pending of batch) if (!hasTimeout(pending)) pending.reject(lost);
       return batch.some((pending) => hasTimeout(pending) && !isAbandoned(pending));
     };
+    const hasAbandoned = (): boolean => {
+      for (const { op, isWanted, reject } of batch) {
+        if (isWanted?.() === false)
+          reject(new AbortedError(`${op} ${path}: the change is no longer needed`, { op, path }));
+      }
+      return batch.some(isAbandoned);
+    };
     const sentAt = timers.performance.now();
-    const writing = compareAndSet(client, path, node, data, { acl, isAwaited });
+    const writing = compareAndSet(client, path, node, data, {
+      acl,
+      isAwaited,
+      ...unlessAbandoned(hasAbandoned),
+    });
     // The server responds to this read together with the write, so another retry needs no round trip for its base.
     const nextBase = this.#contention.isRetrying ? readBase(client, path).catch(() => undefined) : undefined;
     const result = await writing;

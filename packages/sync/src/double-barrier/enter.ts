@@ -9,6 +9,7 @@ import {
   onAbort,
   pollWhileWaiting,
   timers,
+  unlessAborted,
   waitForDeletion,
   watchOnce,
 } from "@quorate/core/internal";
@@ -153,7 +154,7 @@ async function arrive(barrier: BarrierContext, node: MemberNode, signal: AbortSi
         continue;
       }
       signal?.throwIfAborted();
-      const roster = await act(barrier, node, state, step);
+      const roster = await act(barrier, node, state, step, signal);
       if (roster === undefined) continue;
       if (roster.size !== barrier.size) throw mismatch(barrier, roster);
       isInside = true;
@@ -172,6 +173,7 @@ async function act(
   { session, name, path, czxid }: MemberNode,
   state: BarrierState,
   step: Exclude<EntryStep, { readonly kind: "evicted" | "wait" | "wait-for-next-round" }>,
+  signal: AbortSignal | undefined,
 ): Promise<Roster | undefined> {
   // The member's own znode has a unique name, so it proves that the directory was not recreated.
   const inSameRound = (): Transaction => session.transaction().check(path).check(barrier.path, state.version);
@@ -193,14 +195,16 @@ async function act(
       // the last `ready`.
       transaction.set(barrier.path, state.data, { version: state.version });
       const { roster } = found;
-      return (await tryCommit(transaction.create(barrier.ready, encodeRoster(roster), { acl }))) ? roster : undefined;
+      return (await tryCommit(transaction.create(barrier.ready, encodeRoster(roster), { acl }), signal))
+        ? roster
+        : undefined;
     }
     case "join": {
       if (step.roster.size !== barrier.size) throw mismatch(barrier, step.roster);
       const roster = withMember(step.roster, name, barrier.id);
       const { version } = step;
       const transaction = inSameRound().set(barrier.ready, encodeRoster(roster), { version });
-      return (await tryCommit(transaction)) ? roster : undefined;
+      return (await tryCommit(transaction, signal)) ? roster : undefined;
     }
     case "clear": {
       await tryCommit(
@@ -209,6 +213,7 @@ async function act(
           .set(barrier.path, encodeEndings(endingOf(step.roster), decodeEndings(state.data)), {
             version: state.version,
           }),
+        signal,
       );
       return undefined;
     }
@@ -219,13 +224,14 @@ async function act(
           inSameRound()
             .delete(barrier.ready, { version })
             .set(barrier.path, encodeEndings(emptyEnding(), decodeEndings(state.data)), { version: state.version }),
+          signal,
         );
         return undefined;
       }
       const roster = (await rosterOf(barrier, session, state.names))?.roster;
       if (roster === undefined) return undefined;
       const transaction = inSameRound().set(barrier.ready, encodeRoster(roster), { version });
-      return (await tryCommit(transaction)) ? roster : undefined;
+      return (await tryCommit(transaction, signal)) ? roster : undefined;
     }
   }
 }
@@ -274,11 +280,11 @@ async function createMemberNode(
   signal: AbortSignal | undefined,
 ): Promise<bigint> {
   const data: MemberData = { id: barrier.id, host: hostname(), barrierSize: barrier.size };
-  const options = { mode: "ephemeral", parents: "container" } as const;
+  const create = () =>
+    session.create(path, JSON.stringify(data), { mode: "ephemeral", parents: "container", ...unlessAborted(signal) });
   for (;;) {
     try {
-      return (await retryInSession(session, () => session.create(path, JSON.stringify(data), options), signal)).stat
-        .czxid;
+      return (await retryInSession(session, create, signal)).stat.czxid;
     } catch (error) {
       if (!(error instanceof NodeExistsError)) {
         // An earlier attempt may have succeeded.

@@ -164,14 +164,14 @@ async function performStep(
       const transaction = session.transaction().check(barrier.path, state.version);
       if (step.stays) transaction.check(path);
       else transaction.delete(path);
-      return tryCommit(transaction.set(barrier.ready, encodeRoster(step.roster), { version: step.version }));
+      return tryCommit(transaction.set(barrier.ready, encodeRoster(step.roster), { version: step.version }), signal);
     }
     case "close": {
       const transaction = session.transaction();
       if (state.names.length > 0) transaction.delete(path);
       transaction.delete(barrier.ready, { version: step.version });
       const endings = encodeEndings(endingOf(step.roster), decodeEndings(state.data));
-      return tryCommit(transaction.set(barrier.path, endings, { version: state.version }));
+      return tryCommit(transaction.set(barrier.path, endings, { version: state.version }), signal);
     }
   }
 }

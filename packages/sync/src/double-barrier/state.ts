@@ -1,5 +1,5 @@
 import { type Client, ConnectionLossError, type Session, type Transaction } from "@quorate/core";
-import { joinPath, readOnOneConnection } from "@quorate/core/internal";
+import { joinPath, readOnOneConnection, unlessAborted } from "@quorate/core/internal";
 import { ignoreNoNode, isConflict } from "@quorate/core/recipe";
 
 /** Curator's name for the znode that marks the beginning of a round. */
@@ -164,9 +164,9 @@ function objectIn(data: Uint8Array | null): object {
  * @returns false if the state has changed or the outcome is unknown, in which case the caller must read the state again
  * @throws ServerError. After a transient one, the caller must back off and read the state again
  */
-export async function tryCommit(transaction: Transaction): Promise<boolean> {
+export async function tryCommit(transaction: Transaction, signal: AbortSignal | undefined): Promise<boolean> {
   try {
-    await transaction.commit();
+    await transaction.commit(unlessAborted(signal));
     return true;
   } catch (error) {
     if (!isConflict(error) && !(error instanceof ConnectionLossError)) throw error;

@@ -1,7 +1,7 @@
 import { type Client, QuorateError, ZnodeReplacedError } from "@quorate/core";
 import { asNotApplied } from "@quorate/core/internal";
 import type { AtomicCounter } from "../atomic-counter.ts";
-import type { CounterChange } from "../counter/change-batcher.ts";
+import type { ChangeOptions, CounterChange } from "../counter/change-batcher.ts";
 
 /** The counter of an `IdGenerator` was deleted, restored or set back, so its ids may have been handed out before. */
 export class CounterResetError extends QuorateError {
@@ -32,8 +32,9 @@ export class BlockSource {
    *
    * @throws CounterResetError; the errors of `AtomicCounter.add()`
    */
-  async reserve(size: number, signal: AbortSignal | undefined): Promise<Block> {
-    const change = await this.#counter.add(size, { signal }).catch((error: unknown) => {
+  async reserve(size: number, options: ChangeOptions): Promise<Block> {
+    const { signal } = options;
+    const change = await this.#counter.add(size, options).catch((error: unknown) => {
       throw error instanceof ZnodeReplacedError ? this.#reset("was recreated", error) : error;
     });
     const previous = this.#previous;

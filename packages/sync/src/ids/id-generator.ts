@@ -18,6 +18,7 @@ import {
 } from "@quorate/core/internal";
 import type { CallOptions, ErrorContext } from "@quorate/core/recipe";
 import { AtomicCounter } from "../atomic-counter.ts";
+import { whileWanted } from "../counter/change-batcher.ts";
 import { CounterOverflowError } from "../counter/number-layout.ts";
 import { type Block, BlockSource, CounterResetError } from "./block-source.ts";
 
@@ -62,8 +63,8 @@ export class IdGenerator {
   /** Empty while there is a block. */
   readonly #waiters = new LinkedQueue<Waiter>();
   #isFetching = false;
-  /** After a failure, the next attempt waits until a caller needs the block. */
-  #hasFailed = false;
+  /** After a failure or an abandoned call, the next attempt waits until a caller needs the block. */
+  #isOnDemand = false;
   #reset: CounterResetError | undefined;
 
   /** @throws InvalidArgumentError on a bad path or option */
@@ -121,7 +122,10 @@ export class IdGenerator {
           reject(error);
         },
       };
-      const removeListener = onAbort(signal, leave);
+      const removeListener = onAbort(signal, () => {
+        leave();
+        this.#isOnDemand = true;
+      });
       recordCaller(waiter);
       this.#waiters.add(waiter);
     });
@@ -129,7 +133,7 @@ export class IdGenerator {
 
   #needsBlock(): boolean {
     if (this.#waiters.size > 0) return true;
-    if (this.#hasFailed || this.#blocks.length > 1) return false;
+    if (this.#isOnDemand || this.#blocks.length > 1) return false;
     const [block] = this.#blocks;
     return block === undefined || Number(block.last - block.next) < this.#blockSize / 2;
   }
@@ -139,7 +143,7 @@ export class IdGenerator {
     while (this.#needsBlock()) {
       try {
         this.#blocks.push(await onBehalfOf(this.#waiters, () => this.#reserve()));
-        this.#hasFailed = false;
+        this.#isOnDemand = false;
         this.#serveWaiters();
       } catch (error) {
         this.#fail(error);
@@ -153,11 +157,12 @@ export class IdGenerator {
     // Ends the counter's backoff when the client is closed, because its timer would keep the process alive.
     const sessionEnded = this.#client.state === "connecting" ? undefined : this.#client.session.signal;
     const signal = sessionEnded?.aborted === true ? undefined : sessionEnded;
+    const options = { signal, [whileWanted]: () => this.#needsBlock() };
     const blocks = Math.max(1, Math.ceil(this.#waiters.size / this.#blockSize));
     try {
-      return await this.#source.reserve(blocks * this.#blockSize, signal);
+      return await this.#source.reserve(blocks * this.#blockSize, options);
     } catch (error) {
-      if (blocks > 1 && error instanceof CounterOverflowError) return this.#source.reserve(this.#blockSize, signal);
+      if (blocks > 1 && error instanceof CounterOverflowError) return this.#source.reserve(this.#blockSize, options);
       throw error;
     }
   }
@@ -173,7 +178,7 @@ export class IdGenerator {
   #fail(error: unknown): void {
     // The block may have been reserved. It is skipped, and the next attempt reserves another one.
     if (error instanceof AbortedError || isResponseLost(error)) return;
-    this.#hasFailed = true;
+    this.#isOnDemand = true;
     if (error instanceof CounterResetError) {
       this.#reset = error;
       // Another generator may be given the same ids.

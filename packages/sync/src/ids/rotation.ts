@@ -5,6 +5,7 @@
  * @module
  */
 import { NoAuthError, type Session, systemRandom, type Znode } from "@quorate/core";
+import { unlessAborted } from "@quorate/core/internal";
 import { isConflict, retryInSession } from "@quorate/core/recipe";
 import type { IdPool } from "./id-pool.ts";
 
@@ -38,8 +39,8 @@ export async function chooseId(
       session,
       () =>
         directory === undefined
-          ? session.create(path, data, { parents: true })
-          : session.set(path, data, { version: directory.stat.version }),
+          ? session.create(path, data, { parents: true, ...unlessAborted(signal) })
+          : session.set(path, data, { version: directory.stat.version, ...unlessAborted(signal) }),
       signal,
     );
     return id;

@@ -1,5 +1,5 @@
 import type { Client, Lease, Session, Stat, Transaction, Watch } from "@quorate/core";
-import { catchNoAuth, elapsedSince, onAbort, timers } from "@quorate/core/internal";
+import { catchNoAuth, elapsedSince, onAbort, timers, unlessAborted } from "@quorate/core/internal";
 import { acquireLease, retryInSession } from "@quorate/core/recipe";
 import type { Layout } from "./layout.ts";
 import type { Marker } from "./marker.ts";
@@ -50,7 +50,7 @@ export class Capacity {
   }
 
   /** The producer's marker must be open. The caller retries transient errors. */
-  async read(marker: Marker): Promise<Vacancy> {
+  async read(marker: Marker, signal: AbortSignal): Promise<Vacancy> {
     const ahead = this.#ahead;
     this.#ahead = undefined;
     this.#isBusy = ahead !== undefined;
@@ -59,7 +59,7 @@ export class Capacity {
     for (;;) {
       vacancy ??= await this.#readIfExists(marker.session);
       if (vacancy !== undefined) return vacancy;
-      await this.#layout.ensure(marker.session, this.#layout.items);
+      await this.#layout.ensure(marker.session, this.#layout.items, unlessAborted(signal));
     }
   }
 

@@ -1,4 +1,11 @@
-import { ServerError, type Session, SessionExpiredError, TooLargeError } from "@quorate/core";
+import {
+  AbortedError,
+  type CallOptions,
+  ServerError,
+  type Session,
+  SessionExpiredError,
+  TooLargeError,
+} from "@quorate/core";
 import {
   errorFromServer,
   hasUnknownOutcome,
@@ -6,6 +13,7 @@ import {
   onBehalfOf,
   recordCaller,
   timers,
+  unlessAbandoned,
 } from "@quorate/core/internal";
 import { retryInSession } from "@quorate/core/recipe";
 import { BatchLimit, type Committed, type Marker, type MarkerPool } from "./marker.ts";
@@ -19,7 +27,7 @@ export interface Step {
   /** Called before each send. If it returns false, the step is withdrawn. */
   readonly isWanted?: (() => boolean) | undefined;
   /** Called if an operation fails. If it returns a promise, the batch is sent again afterwards, in the same order. */
-  readonly repair?: ((error: ServerError) => Promise<void> | undefined) | undefined;
+  readonly repair?: ((error: ServerError, options: CallOptions) => Promise<void> | undefined) | undefined;
   /** The marker's version after the transaction with this step. Undefined unless the step is in flight or applied. */
   markerVersion?: number | undefined;
 }
@@ -74,7 +82,8 @@ export class ClaimBatcher {
     try {
       await retryInSession(this.marker.session, () => this.#attempt());
     } catch (error) {
-      for (const { reject } of this.#waiting.splice(0)) reject(error);
+      if (error instanceof AbortedError) this.#waiting = withoutWithdrawn(this.#waiting);
+      else for (const { reject } of this.#waiting.splice(0)) reject(error);
     }
     this.#continue();
   }
@@ -83,7 +92,8 @@ export class ClaimBatcher {
   async #attempt(): Promise<void> {
     if (this.marker.isNew) {
       this.#waiting = withoutWithdrawn(this.#waiting);
-      if (this.#waiting.length > 0) await onBehalfOf(this.#waiting, () => this.marker.open());
+      if (this.#waiting.length > 0)
+        await onBehalfOf(this.#waiting, () => this.marker.open(() => this.#waiting.every(isWithdrawn)));
     }
     const batch = this.#nextBatch();
     if (batch.length > 0) await onBehalfOf(batch, () => this.#send(batch));
@@ -110,15 +120,20 @@ export class ClaimBatcher {
       bytes += batch.length === 1 ? step.writes.dataBytes : step.writes.bytes;
     }
     try {
-      const { zxid, results } = await this.marker.commit((transaction) => {
-        for (const { step } of batch) step.writes.addTo(transaction);
-      }, bytes);
+      const { zxid, results } = await this.marker.commit(
+        (transaction) => {
+          for (const { step } of batch) step.writes.addTo(transaction);
+        },
+        bytes,
+        () => batch.some(isWithdrawn),
+      );
       let end = 0;
       for (const { step, resolve } of batch)
         resolve({ zxid, results: results?.slice(end, (end += step.writes.length)) });
     } catch (error) {
       for (const { step } of batch) step.markerVersion = undefined;
-      await this.#recover(batch, error, bytes);
+      if (error instanceof AbortedError) this.#retry(batch);
+      else await this.#recover(batch, error, bytes);
     }
   }
 
@@ -159,9 +174,16 @@ export class ClaimBatcher {
         return true;
       }
       try {
-        await (step.repair?.(error) ?? Promise.reject(errorFromServer(serverCode, { op, path, cause, index })));
+        await (step.repair?.(
+          error,
+          unlessAbandoned(() => isWithdrawn({ step })),
+        ) ?? Promise.reject(errorFromServer(serverCode, { op, path, cause, index })));
         this.#retry(batch);
       } catch (failure) {
+        if (failure instanceof AbortedError) {
+          this.#retry(batch);
+          return true;
+        }
         this.#retryIfTransient(batch, failure);
         reject(failure);
         this.#retry(batch.toSpliced(at, 1));
@@ -185,11 +207,15 @@ export class ClaimBatcher {
 
 /** Settles the steps that are no longer wanted, and returns the others. */
 function withoutWithdrawn(steps: readonly Pending[]): Pending[] {
-  return steps.filter(({ step, resolve }) => {
-    const isWanted = step.isWanted?.() ?? true;
-    if (!isWanted) resolve(undefined);
+  return steps.filter((pending) => {
+    const isWanted = !isWithdrawn(pending);
+    if (!isWanted) pending.resolve(undefined);
     return isWanted;
   });
+}
+
+function isWithdrawn({ step }: Pick<Pending, "step">): boolean {
+  return step.isWanted?.() === false;
 }
 
 /** Gives all claims that share a marker the same batcher. */

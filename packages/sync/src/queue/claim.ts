@@ -1,4 +1,5 @@
 import {
+  type CallOptions,
   ConnectionLossError,
   type Logger,
   NoNodeError,
@@ -259,9 +260,9 @@ export class EphemeralClaim implements Claim {
   }
 
   /** Creates the directory of the claims if it is missing. */
-  readonly #repair = (error: ServerError): Promise<void> | undefined => {
+  readonly #repair = (error: ServerError, options: CallOptions): Promise<void> | undefined => {
     if (!(error instanceof NoNodeError && error.path === this.#path && this.#czxid === undefined)) return undefined;
-    return this.#layout.ensure(this.#read.session, this.#layout.claims);
+    return this.#layout.ensure(this.#read.session, this.#layout.claims, options);
   };
 
   /** @returns false if the item or the marker is no longer as the claim left it */

@@ -1,4 +1,12 @@
-import { type Acl, NodeExistsError, type Session, type Stat, UnsupportedError } from "@quorate/core";
+import {
+  type Acl,
+  type CallOptions,
+  type CreateOptions,
+  NodeExistsError,
+  type Session,
+  type Stat,
+  UnsupportedError,
+} from "@quorate/core";
 import { catchNoAuth, joinPath } from "@quorate/core/internal";
 
 /** The paths of a queue's znodes. */
@@ -33,9 +41,9 @@ export class Layout {
     this.capacity = joinPath(root, "capacity");
   }
 
-  /** Creates missing directories, as containers if the servers support them. Existing directories are not changed. */
-  async ensure(session: Session, ...directories: readonly string[]): Promise<void> {
-    await Promise.all(directories.map((directory) => makeDirectory(session, directory, this.acl)));
+  /** Creates a missing directory and its parents, as containers if the servers support them. */
+  ensure(session: Session, directory: string, options?: CallOptions): Promise<void> {
+    return makeDirectory(session, directory, { ...options, acl: this.acl });
   }
 
   /** The stat of a directory, which is created if it is missing. Undefined without read permission for it. */
@@ -48,15 +56,20 @@ export class Layout {
   }
 }
 
-async function makeDirectory(session: Session, path: string, acl: Layout["acl"], isContainer = true): Promise<void> {
+async function makeDirectory(
+  session: Session,
+  path: string,
+  options: CreateOptions,
+  isContainer = true,
+): Promise<void> {
   try {
     await session.create(
       path,
       null,
-      isContainer ? { mode: "container", parents: "container", acl } : { parents: true, acl },
+      isContainer ? { ...options, mode: "container", parents: "container" } : { ...options, parents: true },
     );
   } catch (error) {
-    if (isContainer && error instanceof UnsupportedError) await makeDirectory(session, path, acl, false);
+    if (isContainer && error instanceof UnsupportedError) await makeDirectory(session, path, options, false);
     else if (!(error instanceof NodeExistsError)) throw error;
   }
 }

@@ -20,6 +20,7 @@ import {
   quorumRead,
   statAt,
   timers,
+  unlessAbandoned,
 } from "@quorate/core/internal";
 import { determineOutcome } from "./errors.ts";
 import type { Layout } from "./layout.ts";
@@ -99,14 +100,17 @@ export class Marker {
   /**
    * Creates the znode, once. This is a separate write: if a transaction created it, a missing znode would prove
    * nothing. The caller retries transient errors.
+   *
+   * @throws AbortedError if `isAbandoned` prevents a write
    */
-  async open(): Promise<void> {
+  async open(isAbandoned: () => boolean): Promise<void> {
     while (this.#state === "new") {
       try {
-        await this.session.create(this.path, tagOf(0), { mode: "ephemeral", acl: this.#layout.acl });
+        const options = { mode: "ephemeral", acl: this.#layout.acl, ...unlessAbandoned(isAbandoned) } as const;
+        await this.session.create(this.path, tagOf(0), options);
       } catch (error) {
         if (error instanceof NoNodeError) {
-          await this.#layout.ensure(this.session, parentPath(this.path));
+          await this.#layout.ensure(this.session, parentPath(this.path), unlessAbandoned(isAbandoned));
           continue;
         }
         this.#mayExist ||= error instanceof ConnectionLossError && error.outcome === "unknown";
@@ -121,10 +125,12 @@ export class Marker {
    * Commits the operations that `add` adds exactly once, across connection loss. The marker's own operation comes last.
    *
    * @param bytes the approximate size of the request, if it may be too large for the servers
-   * @throws a ServerError, also a transient one, or TooLargeError if nothing was applied; with `outcome: "unknown"`,
-   *   the session's end, or ConnectionLossError if the response was lost and the marker was deleted or is unreadable
+   * @param isAbandoned if it returns true, the transaction is not sent again
+   * @throws a ServerError, also a transient one, TooLargeError or AbortedError if nothing was applied; with
+   *   `outcome: "unknown"`, the session's end, or ConnectionLossError if the response was lost and the marker was
+   *   deleted or is unreadable
    */
-  async commit(add: (transaction: Transaction) => void, bytes = 0): Promise<Committed> {
+  async commit(add: (transaction: Transaction) => void, bytes: number, isAbandoned: () => boolean): Promise<Committed> {
     const tag = tagOf(++this.#started);
     const version = this.#version;
     for (let losses = 0; ; ) {
@@ -132,7 +138,7 @@ export class Marker {
       add(transaction);
       let committed: Committed | undefined;
       try {
-        const results = await transaction.set(this.path, tag, { version }).commit();
+        const results = await transaction.set(this.path, tag, { version }).commit(unlessAbandoned(isAbandoned));
         committed = { zxid: statAt(results, -1).mzxid, results };
       } catch (error) {
         if (error instanceof ServerError && error.path === this.path && !isTransientError(error))

@@ -1,4 +1,5 @@
 import {
+  AbortedError,
   type Client,
   NodeExistsError,
   type Outcome,
@@ -18,6 +19,7 @@ import {
   onBehalfOf,
   onceAborted,
   recordCaller,
+  unlessAbandoned,
 } from "@quorate/core/internal";
 import { isConflict, retryInSession } from "@quorate/core/recipe";
 import type { Capacity, Vacancy } from "./capacity.ts";
@@ -173,8 +175,8 @@ export class Producer {
     let marker: Marker | undefined = this.#markers.acquire(session);
     let batch: readonly PutRequest[] | undefined;
     try {
-      await marker.open();
-      const vacancy = await capacity.read(marker);
+      await marker.open(() => signal.aborted);
+      const vacancy = await capacity.read(marker, signal);
       if (signal.aborted) return;
       if (first.replaces === undefined && vacancy.free < first.items.length) {
         this.#markers.release(marker);
@@ -182,13 +184,14 @@ export class Producer {
         return await this.#waitForCapacity(session, first, signal);
       }
       batch = this.#nextBatch(vacancy.free);
-      if (batch.some(({ items }) => items.some(({ delayMs }) => delayMs > 0))) await clock.read(session);
+      if (batch.some(({ items }) => items.some(({ delayMs }) => delayMs > 0))) await clock.read(session, signal);
       // A caller that gave up meanwhile has received `outcome: "not-applied"`, and a later request may have the same
       // key.
       if (batch.every((request) => this.#pending.has(request)))
         await onBehalfOf(batch, this.#commit.bind(this, marker, vacancy, batch));
     } catch (error) {
-      if (batch === undefined && signal.aborted) return;
+      // Nothing was put, and the calls that still wait form the next batch.
+      if (error instanceof AbortedError || (signal.aborted && (batch === undefined || error === signal.reason))) return;
       const { outcome } = error as { readonly outcome?: Outcome };
       // Requests before the transaction may also end as unknown, but then nothing was put.
       const isUnknown = outcome === "unknown" && batch?.some(({ isSent }) => isSent) === true;
@@ -295,9 +298,11 @@ export class Producer {
   async #commit(marker: Marker, vacancy: Vacancy, batch: readonly PutRequest[]): Promise<void> {
     const bytes = batch.reduce((sum, request) => sum + this.#bytesOf(request), 0);
     const keyed = this.#pendingWith(batch.flatMap(({ key }) => key ?? []));
+    const isAbandoned = (): boolean => batch.some((request) => !this.#pending.has(request));
     for (const request of batch) request.isSent = true;
     try {
-      const committing = marker.commit((transaction) => this.#add(transaction, marker, vacancy, batch), bytes);
+      const add = (transaction: Transaction): void => this.#add(transaction, marker, vacancy, batch);
+      const committing = marker.commit(add, bytes, isAbandoned);
       this.#parts.capacity.readAhead(marker, committing);
       await committing;
       this.#settle(batch, true);
@@ -307,15 +312,20 @@ export class Producer {
       this.#parts.sweeper.sweepIfDue(marker.session, "keys");
     } catch (error) {
       const isTooLarge = error instanceof TooLargeError && batch.length > 1;
-      if (!isTooLarge && !isConflict(error)) throw error;
+      if (!isTooLarge && !isConflict(error) && !(error instanceof AbortedError)) throw error;
       for (const request of batch) request.isSent = false;
       if (isTooLarge) this.#limit.exceededBy(bytes);
-      else await this.#resolveConflict(marker.session, error as ServerError, batch);
+      else if (!isAbandoned()) await this.#resolveConflict(marker.session, error as ServerError, batch, isAbandoned);
     }
   }
 
   /** Other conflicts need only a retry: another producer put items first, or a directory or the queue was removed. */
-  async #resolveConflict(session: Session, error: ServerError, batch: readonly PutRequest[]): Promise<void> {
+  async #resolveConflict(
+    session: Session,
+    error: ServerError,
+    batch: readonly PutRequest[],
+    isAbandoned: () => boolean,
+  ): Promise<void> {
     const { layout } = this.#parts;
     const { path = "" } = error;
     // If two requests replace one dead letter, the later one has failed.
@@ -324,7 +334,7 @@ export class Producer {
     else if (!path.startsWith(`${layout.keys}/`)) {
       if (error instanceof NodeExistsError) throw error;
     } else if (error instanceof NodeExistsError) await this.#settleDuplicates(session, batch);
-    else await layout.ensure(session, layout.keys);
+    else await layout.ensure(session, layout.keys, unlessAbandoned(isAbandoned));
   }
 
   #add(transaction: Transaction, marker: Marker, vacancy: Vacancy, batch: readonly PutRequest[]): void {

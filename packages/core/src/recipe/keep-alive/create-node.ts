@@ -16,7 +16,6 @@ import { unlessAborted } from "../cleanup.ts";
 import { type Creation, isSessionBound } from "./options.ts";
 import { isOwnEphemeral, statOrNoAuth } from "./own-node.ts";
 import { createProvisional, Ownership, takeOver } from "./ownership.ts";
-import { sendCreate } from "./send-create.ts";
 
 export type CreateResult =
   | {
@@ -55,13 +54,16 @@ export async function createNode(
   ownership: Ownership,
   signal: AbortSignal,
 ): Promise<CreateResult> {
-  const { path } = creation;
+  const { path, mode, options } = creation;
+  const isProtected = mode === "ephemeral-sequential";
+  const create = () =>
+    session.create(path, data, { ...options, parents: "container", protected: isProtected, ...unlessAborted(signal) });
   /** The error of the attempt that went on to replace the znode, if that has succeeded. */
   let replacedAfter: NodeExistsError | undefined;
   for (let attempts = 0; ; attempts++) {
     try {
       const stat = ownership.hasYielded ? await createProvisional(session, creation, data, signal) : undefined;
-      const created = stat === undefined ? await sendCreate(session, creation, data, signal) : { path, stat };
+      const created = stat === undefined ? await create() : { path, stat };
       ownership.claimed();
       return { kind: "present", ...created, isAdopted: false, isInherited: false };
     } catch (caught) {

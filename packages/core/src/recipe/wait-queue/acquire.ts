@@ -14,7 +14,7 @@ import { contenderChannel, type LeasedResource } from "../../diagnostics/tracing
 import type { Created } from "../../operations/znode-types.ts";
 import { batched, coreOf, type Session } from "../../session/session.ts";
 import { joinPath, nodeName } from "../../znode/path.ts";
-import { deleteOwnNode } from "../cleanup.ts";
+import { deleteOwnNode, unlessAborted } from "../cleanup.ts";
 import { DeletionWatch, waitForDeletion } from "../deletion-watch.ts";
 import { type SuspendedPolicy } from "../lease/lease.ts";
 import { NodeLease } from "../lease/node-lease.ts";
@@ -157,6 +157,7 @@ export async function enqueue(
       protected: true,
       parents: "container",
       acl: options.acl,
+      ...unlessAborted(options.signal),
     });
   const creating = retryInSession(session, create, options.signal);
   const tracker = new PositionTracker(session, queue, options.signal);
@@ -167,7 +168,7 @@ export async function enqueue(
     created = await creating;
   } catch (error) {
     slot?.failed();
-    throw error;
+    throw options.signal?.aborted === true ? options.signal.reason : error;
   }
   const { path, stat } = created;
   const name = nodeName(path);
