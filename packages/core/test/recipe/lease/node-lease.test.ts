@@ -4,22 +4,24 @@ import { afterEach, beforeEach, describe, expect, expectTypeOf, it, vi } from "v
 import type { Opened } from "../../../../../test/support/fake/open-client.ts";
 import { flushMicrotasks, rejection, trackSettled } from "../../../../../test/support/fake/turns.ts";
 import { listenersOf } from "../../../../../test/support/listeners.ts";
-import type { Logger } from "../../../src/diagnostics/logger.ts";
-import { LeaseLostError } from "../../../src/errors/client-errors.ts";
+import {
+  ClosedError,
+  ConnectionLossError,
+  LeaseLostError,
+  SessionExpiredError,
+} from "../../../src/errors/client-errors.ts";
 import type { Transaction } from "../../../src/operations/transaction.ts";
 import { DeletionWatch } from "../../../src/recipe/deletion-watch.ts";
 import { type Lease } from "../../../src/recipe/lease/lease.ts";
 import { NodeLease, type NodeLeaseOptions } from "../../../src/recipe/lease/node-lease.ts";
 import { clientForEach } from "../../support/client-for-each.ts";
+import { errorLogForEach } from "../../support/error-log.ts";
 
 const path = "/l/mine";
+const nodeDeleted = { reason: "node-deleted", message: "lock /l is no longer held: its znode was deleted" };
 
 const opened = clientForEach();
-const logged: string[] = [];
-
-function ignore(): void {}
-
-const logger: Logger = { debug: ignore, info: ignore, warn: ignore, error: (message) => void logged.push(message) };
+const { logger, errors } = errorLogForEach();
 
 /** A lease on a znode that exists. */
 function hold(options: Partial<NodeLeaseOptions> = {}): NodeLease {
@@ -34,6 +36,28 @@ function hold(options: Partial<NodeLeaseOptions> = {}): NodeLease {
   });
 }
 
+/** Lets a lease set its delayed watch. */
+async function setWatch(): Promise<void> {
+  await vi.advanceTimersByTimeAsync(100);
+  await opened.driver.session.serve();
+  opened.driver.session.takeLog();
+}
+
+/** Deletes the holder's znode, as another client would. */
+async function evict(): Promise<void> {
+  opened.driver.tree.delete(path);
+  await flushMicrotasks();
+}
+
+/** A call that the test settles. */
+function pending(): { readonly promise: Promise<void>; resolve(): void; reject(error: Error): void } {
+  let settle = { resolve: () => {}, reject: (_error: Error) => {} };
+  const promise = new Promise<void>((resolve, reject) => {
+    settle = { resolve, reject };
+  });
+  return { promise, ...settle };
+}
+
 function thrown(act: () => void): unknown {
   try {
     act();
@@ -44,7 +68,6 @@ function thrown(act: () => void): unknown {
 }
 
 beforeEach(() => {
-  logged.length = 0;
   opened.driver.tree.create("/l");
   opened.driver.tree.create(path, 1, 1n);
 });
@@ -99,6 +122,12 @@ describe("a held NodeLease", () => {
 });
 
 describe("loss of a NodeLease", () => {
+  const details: Record<string, string> = {
+    "session-ended": "the session ended",
+    "deadline-passed": "no server confirmed the session in time",
+    "node-deleted": "its znode was deleted",
+    suspended: "the connection is suspended",
+  };
   const losses: [reason: string, lose: (opened: Opened) => Promise<void>, options?: Partial<NodeLeaseOptions>][] = [
     ["session-ended", ({ driver }) => driver.session.expire()],
     ["session-ended", ({ client }) => client.close()],
@@ -138,7 +167,7 @@ describe("loss of a NodeLease", () => {
       const error: unknown = lease.signal.reason;
       expect(error).toBeInstanceOf(LeaseLostError);
       expect(error).toMatchObject({ code: "LEASE_LOST", reason, path, retryable: false });
-      expect((error as Error).message).toContain("lock /l is no longer held");
+      expect((error as Error).message).toBe(`lock /l is no longer held: ${details[reason]}`);
       expect(events).toEqual([error]);
       expect(thrown(() => lease.assertHeld())).toBe(error);
       expect(lease.validUntil).toBeLessThanOrEqual(performance.now());
@@ -181,6 +210,39 @@ describe("loss of a NodeLease", () => {
     expect(opened.driver.session.log).toEqual([`getData ${path}`]);
   });
 
+  it("a lease is lost if its path has another czxid when the watch is set", async () => {
+    await evict();
+    const { stat } = opened.driver.tree.create(path);
+    const [old, current] = [hold({ czxid: stat.czxid - 1n }), hold({ czxid: stat.czxid })];
+    await setWatch();
+    expect(old.signal.reason).toMatchObject({ reason: "node-deleted" });
+    current.assertHeld();
+  });
+
+  it("a new lease stays held during a disconnect if onSuspended is hold-until-deadline", async () => {
+    await opened.driver.session.disconnect();
+    hold().assertHeld();
+  });
+
+  it("a lost lease removes its watch from the server", async () => {
+    const lease = hold();
+    await setWatch();
+    lease.expire();
+    await opened.driver.session.serve();
+    expect(opened.driver.tree.watched).toEqual([]);
+  });
+
+  it("onceLost() calls its listener once, and immediately if the lease is already lost", async () => {
+    const lease = hold({ onSuspended: "abort" });
+    const [early, late] = [vi.fn(), vi.fn()];
+    lease.onceLost(early);
+    expect(early).not.toHaveBeenCalled();
+    await opened.driver.session.disconnect();
+    lease.expire();
+    lease.onceLost(late);
+    expect([early.mock.calls, late.mock.calls]).toEqual([[[lease.signal.reason]], [[lease.signal.reason]]]);
+  });
+
   it("the signal keeps the reason of the first loss", async () => {
     const lease = hold({ onSuspended: "abort" });
     await opened.driver.session.disconnect();
@@ -201,7 +263,216 @@ describe("loss of a NodeLease", () => {
   });
 });
 
+describe("a NodeLease with a deadline of its own", () => {
+  const notRenewed = { reason: "deadline-passed", message: "lock /l is no longer held: it was not renewed in time" };
+
+  it("is valid until that deadline, and assertHeld() throws from then on", async () => {
+    const deadline = performance.now() + 50;
+    const lease = hold({ deadline: () => deadline });
+    expect(lease.validUntil).toBe(deadline);
+    await vi.advanceTimersByTimeAsync(49);
+    lease.assertHeld();
+    await vi.advanceTimersByTimeAsync(1);
+    expect(thrown(() => lease.assertHeld())).toMatchObject(notRenewed);
+  });
+
+  it("expire() aborts the signal with the given cause", () => {
+    const [lease, cause] = [hold(), new Error("too slow")];
+    lease.expire(cause);
+    expect(lease.signal.reason).toMatchObject({ ...notRenewed, cause });
+  });
+
+  it("expire() does nothing after release()", async () => {
+    const lease = hold({ release: async () => {} });
+    await lease.release();
+    lease.expire();
+    expect(lease.signal.aborted).toBe(false);
+  });
+});
+
+describe("endBy()", () => {
+  const failure = new Error("the write failed");
+
+  /** Starts an `endBy()` whose write the test settles. */
+  async function startEnding(lease: NodeLease): Promise<{ write: ReturnType<typeof pending>; ending: Promise<void> }> {
+    const write = pending();
+    const ending = trackSettled(lease.endBy(() => write.promise)).promise;
+    await flushMicrotasks();
+    return { write, ending };
+  }
+
+  it("holds the lease during the write, and does not count the write's deletion as a loss", async () => {
+    const lease = hold();
+    await setWatch();
+    const { write, ending } = await startEnding(lease);
+    await evict();
+    lease.assertHeld();
+    write.resolve();
+    await ending;
+    expect(thrown(() => lease.assertHeld())).toMatchObject({
+      reason: "released",
+      message: "lock /l is no longer held: it was released",
+    });
+    expect(lease.validUntil).toBeLessThanOrEqual(performance.now());
+    await opened.driver.session.expire();
+    expect(lease.signal.aborted).toBe(false);
+  });
+
+  it("makes a concurrent release() do nothing if the write succeeds", async () => {
+    const lease = hold();
+    const { write, ending } = await startEnding(lease);
+    const releasing = lease.release();
+    write.resolve();
+    await Promise.all([ending, releasing]);
+    await vi.advanceTimersByTimeAsync(100);
+    expect(opened.driver.session.log).toEqual([]);
+  });
+
+  it("runs before a release() that is called in the same tick", async () => {
+    const [lease, write] = [hold(), vi.fn(async () => {})];
+    await Promise.all([lease.endBy(write), lease.release()]);
+    expect(write).toHaveBeenCalledOnce();
+  });
+
+  it("rejects without writing after a release() that still waits for an earlier call", async () => {
+    const [lease, earlier, write] = [hold({ release: async () => {} }), pending(), vi.fn(async () => {})];
+    lease.keepUntil(earlier.promise);
+    const releasing = lease.release();
+    const failing = rejection(lease.endBy(write));
+    earlier.resolve();
+    await releasing;
+    expect(await failing).toMatchObject({ reason: "released" });
+    expect(write).not.toHaveBeenCalled();
+  });
+
+  it("runs concurrent calls in sequence, until one has ended the lease", async () => {
+    const lease = hold();
+    const first = await startEnding(lease);
+    const [second, third] = [vi.fn(async () => {}), vi.fn(async () => {})];
+    const later = Promise.all([lease.endBy(second), rejection(lease.endBy(third))]);
+    await flushMicrotasks();
+    expect(second).not.toHaveBeenCalled();
+    first.write.reject(failure);
+    expect(await later).toMatchObject([undefined, { reason: "released" }]);
+    expect(third).not.toHaveBeenCalled();
+  });
+
+  it("keeps the lease and its watch if the write fails", async () => {
+    const lease = hold();
+    await setWatch();
+    expect(await rejection(lease.endBy(() => Promise.reject(failure)))).toBe(failure);
+    lease.assertHeld();
+    await evict();
+    expect(lease.signal.reason).toMatchObject({ reason: "node-deleted" });
+  });
+
+  it("loses the lease if the znode is deleted during a write that fails", async () => {
+    const lease = hold();
+    await setWatch();
+    const { write, ending } = await startEnding(lease);
+    await evict();
+    write.reject(failure);
+    expect(await rejection(ending)).toBe(failure);
+    expect(lease.signal.reason).toMatchObject({ ...nodeDeleted, cause: failure });
+  });
+
+  it.each([
+    ["LEASE_LOST", new SessionExpiredError("expired", { outcome: "not-applied" })],
+    ["LEASE_LOST", new ClosedError("closed", { outcome: "not-applied" })],
+    ["SESSION_EXPIRED", new SessionExpiredError("expired", { outcome: "unknown" })],
+    ["CONNECTION_LOSS", new ConnectionLossError("lost", { outcome: "not-applied" })],
+  ])("rejects with %s if the session ends during a write that fails with %s", async (code, error) => {
+    const { write, ending } = await startEnding(hold());
+    await opened.driver.session.expire();
+    write.reject(error);
+    expect(await rejection(ending)).toMatchObject({ code });
+  });
+
+  it("beforeWrite() counts a deletion during the preparation as a loss", async () => {
+    const [lease, preparation] = [hold(), pending()];
+    await setWatch();
+    void lease.endBy(() => lease.beforeWrite(preparation.promise));
+    await flushMicrotasks();
+    lease.assertHeld();
+    await evict();
+    expect(lease.signal.reason).toMatchObject(nodeDeleted);
+  });
+
+  it("beforeWrite() reports a deletion that happened earlier in the same write", async () => {
+    const lease = hold();
+    await setWatch();
+    await lease.endBy(() => evict().then(() => lease.beforeWrite(Promise.resolve())));
+    expect(lease.signal.reason).toMatchObject(nodeDeleted);
+  });
+
+  it("beforeWrite() returns the prepared value, and a deletion after it is not a loss", async () => {
+    const lease = hold();
+    await lease.endBy(async () => {
+      expect(await lease.beforeWrite(Promise.resolve("prepared"))).toBe("prepared");
+      await setWatch();
+      await evict();
+    });
+    expect(lease.signal.aborted).toBe(false);
+  });
+});
+
 describe("release()", () => {
+  it.each([
+    ["first", [0, 1]],
+    ["second", [1, 0]],
+  ])("waits for both calls of keepUntil() if the %s settles earlier", async (_, order) => {
+    const release = vi.fn(async () => {});
+    const [lease, calls] = [hold({ release }), [pending(), pending()]];
+    for (const { promise } of calls) lease.keepUntil(promise);
+    const [earlier, later] = order.map((index) => calls[index]);
+    earlier?.reject(new Error("failed"));
+    await flushMicrotasks();
+    const releasing = lease.release();
+    await flushMicrotasks();
+    expect(thrown(() => lease.assertHeld())).toMatchObject({ reason: "released" });
+    expect(release).not.toHaveBeenCalled();
+    later?.resolve();
+    await releasing;
+    expect(release).toHaveBeenCalledOnce();
+  });
+
+  it("waits for the response to an earlier commit", async () => {
+    const lease = hold();
+    const calls = Promise.all([lease.transaction().create("/x").commit(), lease.release()]);
+    await flushMicrotasks();
+    expect(opened.driver.session.log).toEqual(["multi"]);
+    await opened.driver.session.serve();
+    await calls;
+    expect(opened.driver.tree.paths).toEqual(["/", "/l", "/x"]);
+  });
+
+  it("does not delete a successor's znode at the same path after the lease's own was deleted", async () => {
+    const lease = hold();
+    await setWatch();
+    await evict();
+    opened.driver.tree.create(path, 1, 2n);
+    const releasing = lease.release();
+    await opened.driver.session.serve();
+    await releasing;
+    expect(opened.driver.tree.children("/l")).toEqual(["mine"]);
+  });
+
+  it("does not count its own delete or a later disconnect as a loss", async () => {
+    const lease = hold({ onSuspended: "abort" });
+    await setWatch();
+    const releasing = lease.release();
+    await opened.driver.session.serve();
+    await releasing;
+    await opened.driver.session.disconnect();
+    expect(lease.signal.aborted).toBe(false);
+  });
+
+  it("logs the error of a custom release and rejects with it", async () => {
+    const error = new Error("failed");
+    expect(await rejection(hold({ release: () => Promise.reject(error) }).release())).toBe(error);
+    expect(errors).toEqual([{ message: "failed to release the lock /l", error }]);
+  });
+
   it("deletes the znode once however often it is called, and does not abort the signal", async () => {
     const lease = hold();
     const listeners = listenersOf(opened.client.session.signal);
@@ -283,7 +554,7 @@ describe("release()", () => {
     await opened.driver.session.respondWithError(ErrorCode.NO_AUTH);
     expect(await releasing).toMatchObject({ code: "NO_AUTH", path });
     await lease[Symbol.asyncDispose]();
-    expect(logged).toEqual(["failed to release the lock /l"]);
+    expect(errors).toEqual([{ message: "failed to release the lock /l", error: await releasing }]);
   });
 
   it("runs at the end of an await using block, and does not hide the block's error", async () => {
@@ -346,11 +617,48 @@ describe("a fenced transaction", () => {
     expect(lease.signal.reason).toBe(error);
   });
 
+  it.each([
+    ["versioned", { versioned: { path: "/l", version: 3 } }, [{ path: "/l", version: 3 }]],
+    [
+      "versioned and checks",
+      { versioned: { path: "/l", version: 3 }, checks: [{ path: "/other" }] },
+      [
+        { path: "/l", version: 3 },
+        { path: "/other", version: -1 },
+      ],
+    ],
+  ])("also checks the znodes of %s, and loses the lease if a version differs", async (_, options, checks) => {
+    const lease = hold(options);
+    const failing = rejection(lease.transaction().delete("/x").commit());
+    expect(opened.driver.session.open[0]?.operation).toMatchObject({
+      operations: [{ path }, ...checks, { path: "/x" }],
+    });
+    await opened.driver.session.respondWithError(ErrorCode.BAD_VERSION, 1);
+    expect(await failing).toMatchObject(nodeDeleted);
+    expect(lease.signal.reason).toBe(await failing);
+  });
+
+  it("rejects with the first loss if the lease is lost during a commit whose fence check fails", async () => {
+    const lease = hold();
+    const failing = rejection(lease.transaction().delete("/x").commit());
+    lease.expire();
+    await opened.driver.session.respondWithError(ErrorCode.NO_NODE, 0);
+    expect(await failing).toBe(lease.signal.reason);
+  });
+
+  it("rejects with the server's error and keeps the lease if the whole request is rejected", async () => {
+    const lease = hold();
+    const failing = rejection(lease.transaction().delete("/x").commit());
+    await opened.driver.session.respondWithError(ErrorCode.NO_AUTH);
+    expect(await failing).toMatchObject({ code: "NO_AUTH", index: undefined });
+    lease.assertHeld();
+  });
+
   it("rejects without an index if the fence check fails with another error", async () => {
     const lease = hold();
     const failing = rejection(lease.transaction().set("/x", "1").commit());
     await opened.driver.session.respondWithError(ErrorCode.NO_AUTH, 0);
-    expect(await failing).toMatchObject({ code: "NO_AUTH", index: undefined });
+    expect(await failing).toMatchObject({ code: "NO_AUTH", op: "transaction", index: undefined });
     lease.assertHeld();
   });
 

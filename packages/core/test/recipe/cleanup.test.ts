@@ -1,0 +1,67 @@
+import { ErrorCode } from "@quorate/protocol";
+import { beforeEach, describe, expect, it, vi } from "vitest";
+import { rejection } from "../../../../test/support/fake/turns.ts";
+import { cleanupTimeoutMs, deleteOwnNode, logFailedCleanup } from "../../src/recipe/cleanup.ts";
+import { clientForEach } from "../support/client-for-each.ts";
+import { errorLogForEach } from "../support/error-log.ts";
+
+const { logger, errors } = errorLogForEach();
+const opened = clientForEach({ logger });
+
+describe("deleteOwnNode()", () => {
+  beforeEach(() => void opened.driver.tree.create("/mine", 1, 1n));
+
+  it("retries a throttled delete until the znode is gone", async () => {
+    const deleting = deleteOwnNode(opened.client.session, "/mine");
+    await vi.advanceTimersByTimeAsync(0);
+    await opened.driver.session.respondWithError(ErrorCode.THROTTLED_OP);
+    await vi.advanceTimersByTimeAsync(1_000);
+    await opened.driver.session.serve();
+    await deleting;
+    expect(opened.driver.tree.paths).toEqual(["/"]);
+    expect(errors).toEqual([]);
+  });
+
+  it.each([
+    ["the znode is missing", () => opened.driver.session.respondWithError(ErrorCode.NO_NODE)],
+    ["the session expires", () => opened.driver.session.expire()],
+    ["the client closes", () => opened.client.close()],
+  ])("resolves and logs no error if %s", async (_, happen) => {
+    const deleting = deleteOwnNode(opened.client.session, "/mine");
+    await vi.advanceTimersByTimeAsync(0);
+    await happen();
+    await deleting;
+    expect(errors).toEqual([]);
+  });
+
+  it("logs a permanent error and rejects with it", async () => {
+    const failing = rejection(deleteOwnNode(opened.client.session, "/mine"));
+    await vi.advanceTimersByTimeAsync(0);
+    await opened.driver.session.respondWithError(ErrorCode.NO_AUTH);
+    expect(await failing).toMatchObject({ code: "NO_AUTH" });
+    expect(errors).toMatchObject([
+      { message: expect.stringMatching("^failed to delete /mine: "), error: await failing },
+    ]);
+  });
+});
+
+describe("logFailedCleanup()", () => {
+  it("logs an error only for its first caller", () => {
+    const error = new Error("failed");
+    logFailedCleanup(logger, "inner", error);
+    logFailedCleanup(logger, "outer", error);
+    expect(errors).toEqual([{ message: "inner", error }]);
+  });
+
+  it.each([null, undefined, "failed"])("logs the thrown value %s, which is not an object", (error) => {
+    logFailedCleanup(logger, "cleanup", error);
+    expect(errors).toEqual([{ message: "cleanup", error }]);
+  });
+});
+
+it("cleanupTimeoutMs() allows 500 ms while the client is connected, and no time during a disconnect", async () => {
+  const timeoutMs = cleanupTimeoutMs(opened.client);
+  expect(timeoutMs()).toBe(500);
+  await opened.driver.session.disconnect();
+  expect(timeoutMs()).toBe(0);
+});
