@@ -54,7 +54,7 @@ export class TimerQueue {
   }
 
   #stopTimer(): void {
-    if (this.#timer !== undefined) timers.clearTimeout(this.#timer);
+    timers.clearTimeout(this.#timer);
     this.#timer = undefined;
   }
 

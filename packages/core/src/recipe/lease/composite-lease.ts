@@ -22,7 +22,7 @@ export class CompositeLease implements Lease {
     this.fencingToken = parts.reduce((most, { fencingToken }) => (fencingToken > most ? fencingToken : most), 0n);
     for (const { signal } of parts) {
       if (signal.aborted) this.#controller.abort(signal.reason);
-      else signal.addEventListener("abort", this.#lose, { once: true });
+      else signal.addEventListener("abort", this.#lose);
     }
   }
 

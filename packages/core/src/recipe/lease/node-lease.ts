@@ -125,7 +125,7 @@ export class NodeLease implements Lease {
     this.#watch = watch;
     if (watch !== undefined) {
       watch.onDeleted = onDeleted;
-    } else if (!session.signal.aborted) {
+    } else {
       this.#stopWaiting = delayedWatchesOf(session).add(() => {
         this.#watch = new DeletionWatch(session, { path, czxid }, onDeleted);
       });
@@ -206,8 +206,7 @@ export class NodeLease implements Lease {
    * @throws LeaseLostError if the lease is not held, before anything is written; the write's error
    */
   endBy(write: () => Promise<void>): Promise<void> {
-    const isAfterRelease = this.#released !== undefined;
-    const ending = Promise.resolve(this.#ending).then(() => this.#endBy(write, isAfterRelease));
+    const ending = Promise.resolve(this.#ending).then(() => this.#endBy(write));
     this.keepUntil(ending);
     return ending;
   }
@@ -263,8 +262,9 @@ export class NodeLease implements Lease {
     return deleteEphemeral(this.#session, this.path, this.#logger, `failed to release the ${this.#subject}`);
   }
 
-  async #endBy(write: () => Promise<void>, isAfterRelease: boolean): Promise<void> {
-    this.#assertHeld(isAfterRelease);
+  async #endBy(write: () => Promise<void>): Promise<void> {
+    // An earlier release() has begun by now, and a later one waits for this call.
+    this.#assertHeld(false);
     this.#isEnding = true;
     try {
       await write();

@@ -187,7 +187,10 @@ describe("loss of a NodeLease", () => {
   ])("a new lease is already lost if its session %s", async (_, reason, before, options) => {
     const { session } = opened.client;
     await before(opened);
-    expect(hold({ session, ...options }).signal.reason).toMatchObject({ reason });
+    expect(hold({ session, ...options }).signal.reason).toMatchObject({
+      reason,
+      message: `lock /l is no longer held: ${details[reason]}`,
+    });
   });
 
   it("a new lease is already lost if its watch has found the znode deleted", async () => {
@@ -255,7 +258,11 @@ describe("loss of a NodeLease", () => {
     const validUntil = lease.validUntil;
     vi.spyOn(performance, "now").mockReturnValue(validUntil);
     expect(lease.signal.aborted).toBe(false);
-    expect(thrown(() => lease.assertHeld())).toMatchObject({ code: "LEASE_LOST", reason: "deadline-passed" });
+    expect(thrown(() => lease.assertHeld())).toMatchObject({
+      code: "LEASE_LOST",
+      reason: "deadline-passed",
+      message: `lock /l is no longer held: ${details["deadline-passed"]}`,
+    });
     expect(await rejection(lease.transaction().commit())).toMatchObject({ reason: "deadline-passed" });
     vi.mocked(performance.now).mockReturnValue(validUntil - 1);
     lease.assertHeld();
@@ -366,6 +373,12 @@ describe("endBy()", () => {
     expect(lease.signal.reason).toMatchObject({ reason: "node-deleted" });
   });
 
+  it("rejects with the write's ClosedError and keeps the lease if its own session is alive", async () => {
+    const [lease, error] = [hold(), new ClosedError("another client is closed", { outcome: "not-applied" })];
+    expect(await rejection(lease.endBy(() => Promise.reject(error)))).toBe(error);
+    lease.assertHeld();
+  });
+
   it("loses the lease if the znode is deleted during a write that fails", async () => {
     const lease = hold();
     await setWatch();
@@ -434,6 +447,14 @@ describe("release()", () => {
     later?.resolve();
     await releasing;
     expect(release).toHaveBeenCalledOnce();
+  });
+
+  it("ends validUntil synchronously if all earlier calls have settled", async () => {
+    const lease = hold({ release: async () => {} });
+    lease.keepUntil(Promise.resolve());
+    await flushMicrotasks();
+    void lease.release();
+    expect(lease.validUntil).toBeLessThanOrEqual(performance.now());
   });
 
   it("waits for the response to an earlier commit", async () => {

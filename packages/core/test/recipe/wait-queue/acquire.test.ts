@@ -34,6 +34,10 @@ async function acquire(options: Partial<AcquireLeaseOptions> = {}, count?: numbe
   return acquiring;
 }
 
+async function expectHeld(acquiring: ReturnType<typeof acquireLease>): Promise<void> {
+  expect((await acquiring)?.validUntil).toBeGreaterThan(performance.now());
+}
+
 /** Adds a contender of another session, and returns its path. */
 function addOther(): string {
   return opened.driver.tree.create("/l/lock-", 3, 9n).path;
@@ -84,16 +88,6 @@ describe("acquireLease() in an empty queue", () => {
     expect(release.mock.calls).toEqual([[opened.client.session, lease?.path]]);
   });
 
-  it("returns no lease before a server has confirmed the session, if the listing arrives after the deadline", async () => {
-    const acquiring = await acquire({}, 1);
-    const responding = opened.driver.session.respond({ children: opened.driver.tree.children("/l") });
-    opened.driver.session.acknowledgedAt = performance.now() - 60_000;
-    await responding;
-    expect(acquiring.state).toBe("pending");
-    await opened.driver.session.serve();
-    (await acquiring.promise)?.assertHeld();
-  });
-
   it("publishes the resource on quorate:contender, and nothing for a call without one", async () => {
     const [resource, listener] = [{ kind: "lock", path: "/l" }, vi.fn()];
     subscribe("quorate:contender", listener);
@@ -111,6 +105,37 @@ describe("acquireLease() in an empty queue", () => {
     await opened.driver.session.serve();
     expect(await rejection(acquiring.promise)).toMatchObject({ code: "NO_AUTH" });
     expect(ownPaths()).toEqual([]);
+  });
+});
+
+describe("acquireLease() when the listing arrives after the session's deadline, as in a paused process", () => {
+  async function lateListing(): ReturnType<typeof acquire> {
+    const { session, tree } = opened.driver;
+    const acquiring = await acquire({}, 1);
+    sent();
+    const responding = session.respond({ children: tree.children("/l") });
+    session.acknowledgedAt = performance.now() - 60_000;
+    await responding;
+    expect(acquiring.state).toBe("pending");
+    return acquiring;
+  }
+
+  it("returns a lease after a server has confirmed the session", async () => {
+    const acquiring = await lateListing();
+    await opened.driver.session.serve();
+    await expectHeld(acquiring.promise);
+  });
+
+  it("rejects if the session has expired", async () => {
+    const acquiring = await lateListing();
+    await opened.driver.session.expire();
+    expect(await rejection(acquiring.promise)).toMatchObject({ code: "SESSION_EXPIRED" });
+  });
+
+  it("does not confirm the session while another contender blocks it", async () => {
+    addOther();
+    await lateListing();
+    expect(sent()).toEqual(["getData", "getData"]);
   });
 });
 
@@ -171,6 +196,7 @@ describe("acquireLease() after another contender", () => {
     const acquiring = await acquire({}, 1);
     await remove(...ownPaths());
     expect(await acquiring.promise).toBeUndefined();
+    expect(sent()).not.toContain("getData");
   });
 
   it("returns undefined if the blocker's event arrives before the event of its own znode after a reconnect", async () => {
@@ -193,7 +219,7 @@ describe("acquireLease() after another contender", () => {
     sent();
     await opened.driver.session.connect();
     await opened.driver.session.serve();
-    (await acquiring.promise)?.assertHeld();
+    await expectHeld(acquiring.promise);
     expect(sent()).toEqual(["exists"]);
   });
 });
@@ -207,7 +233,7 @@ describe("acquireLease() near the session's limit on ephemeral paths", () => {
     const second = await acquire({ name: longName() });
     expect(ownPaths()).toHaveLength(1);
     await Promise.all([first?.release(), opened.driver.session.serve()]);
-    (await second.promise)?.assertHeld();
+    await expectHeld(second.promise);
   });
 
   it("returns undefined without a request if waits is false and another contender waits locally", async () => {
@@ -227,7 +253,7 @@ describe("acquireLease() near the session's limit on ephemeral paths", () => {
     await opened.driver.session.respondWithError(ErrorCode.NO_AUTH);
     await opened.driver.session.serve();
     expect(await rejection(first.promise)).toMatchObject({ code: "NO_AUTH" });
-    (await second.promise)?.assertHeld();
+    await expectHeld(second.promise);
   });
 });
 
@@ -308,6 +334,12 @@ describe("waitUntilFirst() with many contenders in one session", () => {
       await flushMicrotasks();
     }
     expect(sent()).not.toContain("getChildren");
+  });
+
+  it("resolves with evicted if another client deletes the contender's znode", async () => {
+    const [, second] = await startWaiters(2);
+    await remove(second?.[0] as string);
+    expect(await second?.[1]).toEqual({ kind: "evicted" });
   });
 
   it("lists again and keeps waiting if the predecessor gives up before it holds the lock", async () => {
