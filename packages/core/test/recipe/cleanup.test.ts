@@ -1,7 +1,7 @@
 import { ErrorCode } from "@quorate/protocol";
 import { beforeEach, describe, expect, it, vi } from "vitest";
 import { rejection } from "../../../../test/support/fake/turns.ts";
-import { cleanupTimeoutMs, deleteOwnNode, logFailedCleanup } from "../../src/recipe/cleanup.ts";
+import { cleanupTimeoutMs, deleteOwnNode, logFailedCleanup, unlessAbandoned } from "../../src/recipe/cleanup.ts";
 import { clientForEach } from "../support/client-for-each.ts";
 import { errorLogForEach } from "../support/error-log.ts";
 
@@ -42,6 +42,36 @@ describe("deleteOwnNode()", () => {
     expect(errors).toMatchObject([
       { message: expect.stringMatching("^failed to delete /mine: "), error: await failing },
     ]);
+  });
+});
+
+describe("unlessAbandoned()", () => {
+  it("throws if the call is already abandoned", () => {
+    expect(() => unlessAbandoned(() => true)).toThrow("write: the call was abandoned");
+  });
+
+  it("prevents a write that is abandoned while it waits for a connection, and lets another write through", async () => {
+    const { session } = opened.client;
+    let isAbandoned = false;
+    await opened.driver.session.disconnect();
+    const failing = rejection(
+      session.create(
+        "/abandoned",
+        "",
+        unlessAbandoned(() => isAbandoned),
+      ),
+    );
+    const creating = session.create(
+      "/wanted",
+      "",
+      unlessAbandoned(() => false),
+    );
+    isAbandoned = true;
+    await opened.driver.session.connect();
+    await opened.driver.session.serve();
+    await creating;
+    expect(await failing).toMatchObject({ code: "ABORTED", op: "write", outcome: "not-applied" });
+    expect(opened.driver.tree.paths).toEqual(["/", "/wanted"]);
   });
 });
 

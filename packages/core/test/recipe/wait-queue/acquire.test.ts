@@ -265,6 +265,15 @@ describe("enqueue()", () => {
     expect(await failing).toMatchObject({ code: "NO_AUTH" });
   });
 
+  it("rejects with the signal's reason if the create fails after the signal has aborted", async () => {
+    const [controller, reason] = [new AbortController(), new Error("enough")];
+    const failing = rejection(enqueue(opened.client.session, queue, { signal: controller.signal }));
+    await flushMicrotasks();
+    controller.abort(reason);
+    await opened.driver.session.respondWithError(ErrorCode.NO_AUTH);
+    expect(await failing).toBe(reason);
+  });
+
   it("lists a long queue of the session's own contenders, which acquireLease() does only for onFirst", async () => {
     for (let count = 0; count < 33; count++) await acquire();
     sent();
