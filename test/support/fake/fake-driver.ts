@@ -1,4 +1,4 @@
-import type { Operation, OperationName, QuorateError, Reply } from "@quorate/protocol";
+import type { MultiReply, Operation, OperationName, QuorateError, Reply } from "@quorate/protocol";
 import { allCapabilities } from "../../../packages/core/src/driver/capabilities.ts";
 import type { Capability } from "../../../packages/core/src/driver/capability.ts";
 import type {
@@ -18,6 +18,7 @@ import {
   SessionExpiredError,
 } from "../../../packages/core/src/errors/client-errors.ts";
 import { errorFromServer } from "../../../packages/core/src/errors/server-errors.ts";
+import { failedOperation } from "../../../packages/core/src/wire/request-errors.ts";
 import { RequestError } from "../../../packages/testing/src/embedded/requests/outcome.ts";
 import { flushMicrotasks } from "./turns.ts";
 import { type Listener, ZnodeTree } from "./znode-tree.ts";
@@ -216,7 +217,9 @@ export class FakeSession implements DriverSession {
     for (let served = 0; served < count && this.open.length > 0; served++) {
       const { operation } = this.open[0] as PendingRequest;
       try {
-        await this.respond(this.#tree.apply(operation, this.id, this.#onChange));
+        const reply = this.#tree.apply(operation, this.id, this.#onChange);
+        const failed = operation.op === "multi" ? failedOperation(reply as MultiReply) : undefined;
+        await (failed === undefined ? this.respond(reply) : this.respondWithError(failed.serverCode, failed.index));
       } catch (error) {
         if (!(error instanceof RequestError)) throw error;
         await this.respondWithError(error.errorCode);

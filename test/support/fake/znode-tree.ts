@@ -3,6 +3,7 @@ import { systemRandom } from "../../../packages/core/src/runtime/random.ts";
 import { openAcl } from "../../../packages/testing/src/embedded/acl/access-control.ts";
 import { commands } from "../../../packages/testing/src/embedded/requests/commands.ts";
 import { ServerState } from "../../../packages/testing/src/embedded/server-state.ts";
+import { takeSnapshot, znodesOf } from "../../../packages/testing/src/embedded/tree/snapshot.ts";
 import type { Transaction, Znode } from "../../../packages/testing/src/embedded/tree/znode.ts";
 import { resolveVersion } from "../../../packages/testing/src/embedded/version.ts";
 import type { Watcher } from "../../../packages/testing/src/embedded/watches/watch-table.ts";
@@ -74,6 +75,16 @@ export class ZnodeTree {
   /** Deletes the session's ephemeral znodes. */
   endSession(id: bigint): void {
     for (const path of [...this.#state.tree.lifetimes.ephemeralsOf(id)]) this.delete(path);
+  }
+
+  /** Takes a backup. The returned function restores its znodes and its zxid, and drops all watches without an event. */
+  backup(): () => void {
+    const { tree, lastZxid: zxid } = this.#state;
+    const snapshot = takeSnapshot(tree, zxid);
+    return () => {
+      for (const listener of this.#watchers.keys()) this.forget(listener);
+      this.#state.apply({ zxid, time: 0n }, () => tree.replace(znodesOf(snapshot, () => true)));
+    };
   }
 
   forget(listener: Listener): void {
