@@ -96,7 +96,9 @@ export class Keeper {
     this.#accepted = data;
     recordCaller(this);
     this.#gate =
-      healthCheck && inBackground(() => new HealthGate(healthCheck, () => this.#wakeup.notify(), client.logger));
+      healthCheck === undefined
+        ? undefined
+        : inBackground(() => new HealthGate(healthCheck, () => this.#wakeup.notify(), client.logger));
     if (!this.#ownership.hasUniqueName) {
       this.#siblings = new Siblings(client, creation.path, {
         isClosing: () => this.#stop.signal.aborted,
@@ -454,23 +456,23 @@ export class Keeper {
 
   async #handleError(error: Error): Promise<void> {
     const { logger } = this.#client;
-    const isSessionOver = error instanceof SessionExpiredError || error instanceof ClosedError;
-    if (isSessionOver) {
-      if (isSessionBound(this.#creation)) {
-        this.#node = undefined;
-        this.#ownership.removed();
-      }
-      const isGone = isSessionBound(this.#creation) && this.state.value.kind === "present";
-      if (isGone) this.#setState({ kind: "absent", reason: "session-lost" });
-      return;
-    }
+    if (error instanceof SessionExpiredError || error instanceof ClosedError) return this.#sessionEnded();
     if (this.#stop.signal.aborted) return;
     const { path } = this.#creation;
     const isFailedDelete = this.#gate?.isHealthy === false && this.#mayExist;
     if (isFailedDelete) logger.error(`failed to delete ${path} after a failed health check; retrying`, { error });
     else logger.warn(`failed to maintain ${path}; retrying`, { error });
     if (this.#node === undefined) this.#setState({ kind: "absent", reason: "refused", error });
-    await pause(isFailedDelete ? failedDeleteRetryMs : transientRetryDelayMs, this.#stop.signal);
+    const ended = this.#session?.signal;
+    await pause(isFailedDelete ? failedDeleteRetryMs : transientRetryDelayMs, this.#stop.signal, ended);
+    if (ended?.aborted) this.#sessionEnded();
+  }
+
+  #sessionEnded(): void {
+    if (!isSessionBound(this.#creation)) return;
+    this.#node = undefined;
+    this.#ownership.removed();
+    if (this.state.value.kind === "present") this.#setState({ kind: "absent", reason: "session-lost" });
   }
 
   #setState(state: NodeState): void {
