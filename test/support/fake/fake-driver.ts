@@ -189,6 +189,11 @@ export class FakeSession implements DriverSession {
     await flushMicrotasks();
   }
 
+  async delayWatches(): Promise<void> {
+    this.#emit("watchesDelayed");
+    await flushMicrotasks();
+  }
+
   async fireWatch(type: "created" | "deleted" | "dataChanged" | "childrenChanged", path: string): Promise<void> {
     this.#emit("watch", { type, path, zxid: -1n });
     await flushMicrotasks();

@@ -1,7 +1,7 @@
 import { CreateMode, type MultiOperation, type Operation } from "@quorate/protocol";
 import { EphemeralLimitError } from "../errors/client-errors.ts";
 import { hasUnknownOutcome } from "../errors/outcome.ts";
-import { NoNodeError } from "../errors/server-errors.ts";
+import { NodeExistsError, NoNodeError } from "../errors/server-errors.ts";
 import { timers } from "../time/timers.ts";
 import { nodeName, prefixesOf } from "../znode/path.ts";
 import { type EphemeralsLink, listEphemerals } from "./list-ephemerals.ts";
@@ -13,6 +13,10 @@ export function ephemeralBytes(serverPath: string, isSequential = false): number
 
 interface LedgerEntry {
   readonly bytes: number;
+  /** Whether a response has confirmed the create. */
+  readonly isConfirmed?: boolean;
+  /** Whether the znode may have been deleted, although that is unproven. */
+  isDisputed?: boolean;
   onDeleted?: (() => void) | undefined;
 }
 
@@ -28,6 +32,9 @@ const maxRecentlyDeleted = 1_000;
  * The count is an upper bound: it includes creates that are in flight or have an unknown outcome, and znodes that other
  * clients have deleted unnoticed. The ledger therefore reconciles it with the server as it nears the limit. All paths
  * include the chroot.
+ *
+ * The check after a restore deletes the session's znodes that are missing from the ledger. An entry is therefore removed
+ * only with proof that its znode is gone.
  */
 export class EphemeralLedger {
   readonly limitBytes: number;
@@ -37,8 +44,11 @@ export class EphemeralLedger {
   readonly #owned = new Map<string, LedgerEntry>();
   /** Sequential creates with an unknown outcome, by their requested paths. */
   readonly #unknown = new Map<string, LedgerEntry>();
+  /** The ephemeral creates of each request in flight. */
+  readonly #inFlight = new Set<readonly Create[]>();
   readonly #recentlyDeleted = new Set<string>();
   #hasDeleted = false;
+  #isCheckDue = false;
   #settledBytes = 0;
   #inFlightBytes = 0;
   #reconcileAtBytes: number;
@@ -62,9 +72,19 @@ export class EphemeralLedger {
     return this.#inFlightBytes;
   }
 
-  /** Whether an ephemeral znode of this session has ever been deleted. */
-  get hasDeleted(): boolean {
-    return this.#hasDeleted;
+  /** Whether a restore may have revived a deleted znode since the last complete check. */
+  get isCheckDue(): boolean {
+    return this.#isCheckDue;
+  }
+
+  /** Records a lost connection, during which the servers may be restored. */
+  disconnected(): void {
+    this.#isCheckDue = this.#hasDeleted;
+  }
+
+  /** Records that the check after a restore is complete. */
+  checked(): void {
+    this.#isCheckDue = false;
   }
 
   /** The last 1,000 deleted paths. Recorded only if the servers cannot list a session's ephemeral znodes. */
@@ -72,9 +92,19 @@ export class EphemeralLedger {
     return this.#recentlyDeleted;
   }
 
-  /** Whether the session has created this znode, or may have, and it is not known to be deleted. */
+  /** Whether the session has created this znode, may have, or is creating it, and it is not known to be deleted. */
   mayOwn(path: string): boolean {
-    return this.#owned.has(path) || prefixesOf(path).some((prefix) => this.#unknown.has(prefix));
+    if (this.#owned.has(path)) return true;
+    const prefixes = prefixesOf(path);
+    if (prefixes.some((prefix) => this.#unknown.has(prefix))) return true;
+    const mayCreate = (create: Create): boolean =>
+      createsSequential(create) ? prefixes.includes(create.path) : create.path === path;
+    return [...this.#inFlight].some((creates) => creates.some(mayCreate));
+  }
+
+  /** Whether the session may own this znode, although there is a sign that it was deleted. */
+  isDisputed(path: string): boolean {
+    return this.#owned.get(path)?.isDisputed === true;
   }
 
   /**
@@ -83,24 +113,27 @@ export class EphemeralLedger {
    */
   send<Reply>(operation: Operation, send: () => Promise<Reply>): Promise<Reply> {
     const writes = operation.op === "multi" ? operation.operations : [operation];
+    const creates = writes.filter(isEphemeralCreate);
     let bytes = 0;
-    for (const write of writes) {
-      if (!isEphemeralCreate(write)) continue;
-      bytes += bytesOf(write);
+    for (const create of creates) {
+      bytes += bytesOf(create);
       // A protected create is sent again only after the client has proved that the first attempt left nothing.
-      if (this.#unknown.size > 0 && isProtected(write.path)) this.#put(this.#unknown, write.path, undefined);
+      if (this.#unknown.has(create.path) && isProtected(create.path)) this.#put(this.#unknown, create.path, undefined);
     }
-    const usedBytes = this.#settledBytes + this.#inFlightBytes;
-    if (bytes === 0 && (usedBytes === 0 || !writes.some(({ op }) => op === "delete"))) return send();
-    if (bytes > 0 && usedBytes + bytes > this.limitBytes) {
+    if (bytes === 0 && !writes.some(({ op }) => op === "delete")) return send();
+    const usedBytes = this.#settledBytes + this.#inFlightBytes + bytes;
+    if (bytes > 0 && usedBytes > this.limitBytes) {
       this.poll();
-      return Promise.reject(this.limitError(usedBytes + bytes, operation.op, writes.find(isEphemeralCreate)?.path));
+      return Promise.reject(this.limitError(usedBytes, operation.op, creates[0]?.path));
     }
+    const mayFindRevived = this.#isCheckDue;
     const reply = send();
     this.#inFlightBytes += bytes;
+    this.#inFlight.add(creates);
     reply.then(
       (result) => {
         this.#inFlightBytes -= bytes;
+        this.#inFlight.delete(creates);
         if (operation.op !== "multi") return this.#applied(operation, result);
         const { results } = result as { results: readonly unknown[] };
         let index = 0;
@@ -108,9 +141,12 @@ export class EphemeralLedger {
       },
       (error: unknown) => {
         this.#inFlightBytes -= bytes;
-        if (hasUnknownOutcome(error)) for (const write of writes) this.#mayBeApplied(write);
+        this.#inFlight.delete(creates);
+        if (hasUnknownOutcome(error)) for (const create of creates) this.#mayBeApplied(create);
         else if (operation.op === "delete" && error instanceof NoNodeError) this.deleted(operation.path);
-        if (bytes > 0) this.onFreed();
+        else if (mayFindRevived && error instanceof NodeExistsError)
+          for (const create of creates) this.#mayAdopt(create);
+        this.onFreed();
       },
     );
     return reply;
@@ -129,26 +165,30 @@ export class EphemeralLedger {
 
   /** Calls `onDeleted` once, after a sequential znode of this session is known to be deleted. */
   track(path: string, onDeleted: () => void): void {
-    const entry = this.#owned.get(path);
-    if (entry !== undefined) {
-      entry.onDeleted = onDeleted;
-      return;
-    }
-    // A protected create has found this znode after a lost response.
-    for (const prefix of prefixesOf(path)) this.#put(this.#unknown, prefix, undefined);
-    this.#put(this.#owned, path, { bytes: ephemeralBytes(path), onDeleted });
+    const entry = this.#owned.get(path) ?? this.#identify(path);
+    if (entry !== undefined) entry.onDeleted = onDeleted;
   }
 
-  /** Records that this session has no znode at `path`. */
+  /** Records that this session has no znode at `path`. The caller must have proof. */
   deleted(path: string): void {
-    const entry = this.#owned.get(path);
+    const entry = this.#owned.get(path) ?? this.#identify(path);
     if (entry === undefined) return;
-    this.#owned.delete(path);
-    this.#hasDeleted = true;
-    if (!this.#link.capabilities.has("ephemerals")) this.#rememberDeleted(path);
-    this.#adjust(-entry.bytes);
+    this.#rememberDeleted(path);
+    this.#put(this.#owned, path, undefined);
     entry.onDeleted?.();
     this.onFreed();
+  }
+
+  /**
+   * Records a `deleted` event. It is proof only for a name that never repeats. Otherwise it may concern an earlier znode
+   * at the path: a server that lags, or that restores the watches, can send it after the session's next create.
+   */
+  reportedDeleted(path: string): void {
+    if (hasUniqueName(path)) return this.deleted(path);
+    const entry = this.#owned.get(path);
+    if (entry?.isConfirmed !== true) return;
+    entry.isDisputed = true;
+    this.#rememberDeleted(path);
   }
 
   /**
@@ -169,6 +209,8 @@ export class EphemeralLedger {
   }
 
   #rememberDeleted(path: string): void {
+    this.#hasDeleted = true;
+    if (this.#link.capabilities.has("ephemerals")) return;
     const paths = this.#recentlyDeleted;
     paths.delete(path);
     const [oldest] = paths.add(path);
@@ -178,22 +220,32 @@ export class EphemeralLedger {
   #applied(write: Operation | MultiOperation, result: unknown): void {
     if (write.op === "delete") this.deleted(write.path);
     else if (isEphemeralCreate(write))
-      this.#add((result as { readonly path?: string } | undefined)?.path ?? write.path);
+      this.#add((result as { readonly path?: string }).path ?? write.path, { isConfirmed: true });
   }
 
-  #mayBeApplied(write: Operation | MultiOperation): void {
-    if (!isEphemeralCreate(write)) return;
-    if (write.flags === CreateMode.ephemeral) return this.#add(write.path);
-    const earlier = this.#unknown.get(write.path)?.bytes ?? 0;
-    this.#put(this.#unknown, write.path, { bytes: earlier + bytesOf(write) });
+  #mayBeApplied(create: Create): void {
+    if (!createsSequential(create)) return this.#add(create.path);
+    const earlier = this.#unknown.get(create.path)?.bytes ?? 0;
+    this.#put(this.#unknown, create.path, { bytes: earlier + bytesOf(create) });
   }
 
-  #add(path: string): void {
-    if (this.#isClosed) return;
-    const known = this.#owned.get(path);
-    const bytes = ephemeralBytes(path);
-    this.#owned.set(path, { bytes, onDeleted: known?.onDeleted });
-    this.#adjust(known === undefined ? bytes : 0);
+  /** The create may have found a revived znode of this session, which its caller can now use as its own. */
+  #mayAdopt(create: Create): void {
+    if (!createsSequential(create) && !this.#owned.has(create.path)) this.#add(create.path, { isDisputed: true });
+  }
+
+  /** If `path` is the znode of a protected create whose response was lost, replaces that create's entry with its own. */
+  #identify(path: string): LedgerEntry | undefined {
+    const prefix = this.#unknown.size > 0 ? prefixesOf(path).find((name) => this.#unknown.has(name)) : undefined;
+    if (prefix === undefined || !isProtected(prefix)) return undefined;
+    this.#put(this.#unknown, prefix, undefined);
+    this.#add(path);
+    return this.#owned.get(path);
+  }
+
+  #add(path: string, state?: Pick<LedgerEntry, "isConfirmed" | "isDisputed">): void {
+    const { onDeleted } = this.#owned.get(path) ?? {};
+    this.#put(this.#owned, path, { bytes: ephemeralBytes(path), onDeleted, ...state });
   }
 
   #put(entries: Map<string, LedgerEntry>, path: string, entry: LedgerEntry | undefined): void {
@@ -238,7 +290,8 @@ export class EphemeralLedger {
       const found = await listEphemerals(this.#link, [...owned.keys()], [...unknown.keys()]);
       // An entry that has changed meanwhile is newer than the list.
       for (const [path, entry] of owned) if (!found.has(path) && this.#owned.get(path) === entry) this.deleted(path);
-      for (const path of unknown.size > 0 ? found : []) if (!owned.has(path) && !this.#owned.has(path)) this.#add(path);
+      for (const path of found)
+        if (!owned.has(path) && prefixesOf(path).some((prefix) => unknown.has(prefix))) this.#add(path);
       for (const [path, entry] of unknown)
         if (this.#unknown.get(path) === entry) this.#put(this.#unknown, path, undefined);
     } catch {
@@ -257,10 +310,19 @@ function isEphemeralCreate(operation: Operation | MultiOperation): operation is 
   return operation.flags === CreateMode.ephemeral || operation.flags === CreateMode.ephemeralSequential;
 }
 
-function bytesOf({ path, flags }: Create): number {
-  return ephemeralBytes(path, flags === CreateMode.ephemeralSequential);
+function createsSequential({ flags }: Create): boolean {
+  return flags === CreateMode.ephemeralSequential;
+}
+
+function bytesOf(create: Create): number {
+  return ephemeralBytes(create.path, createsSequential(create));
 }
 
 function isProtected(path: string): boolean {
   return nodeName(path).startsWith("_c_");
+}
+
+/** Whether the name has a UUID and a sequence number, as a contender's has. No other znode ever gets this name. */
+export function hasUniqueName(path: string): boolean {
+  return isProtected(path) && /[-\d]\d{9}$/.test(path);
 }

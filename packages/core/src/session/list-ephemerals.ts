@@ -1,5 +1,7 @@
 import { ignoreNoNode, NoAuthError, NoNodeError } from "../errors/server-errors.ts";
+import { quorumSync } from "../operations/quorum-read.ts";
 import type { Route } from "../operations/route.ts";
+import { systemRandom } from "../runtime/random.ts";
 import { joinPath, parentPath, prefixesOf } from "../znode/path.ts";
 
 export type EphemeralsLink = Pick<Route, "request" | "capabilities" | "sessionId">;
@@ -15,8 +17,8 @@ export async function listEphemerals(
   paths: readonly string[],
   prefixes: readonly string[],
 ): Promise<ReadonlySet<string>> {
-  // This server may not have applied a create whose response was lost.
-  await link.request({ op: "sync", path: "/" });
+  // A create whose response was lost may still be in flight at the leader.
+  await quorumSync((write) => link.request(write), link.capabilities, "/", systemRandom.uuid());
   if (link.capabilities.has("ephemerals")) {
     return new Set((await link.request({ op: "getEphemerals", prefixPath: "/" })).ephemerals);
   }

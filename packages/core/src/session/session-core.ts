@@ -88,7 +88,7 @@ export class SessionCore implements Route, SessionLink {
       authFailed: ({ cause }) => this.#lose(cause, true),
       watch: (event) => {
         if (this.#ended !== undefined) return;
-        if (event.type === "deleted") this.ephemerals.deleted(event.path);
+        if (event.type === "deleted") this.ephemerals.reportedDeleted(event.path);
         watches.dispatch(event);
       },
     });
@@ -278,7 +278,7 @@ export class SessionCore implements Route, SessionLink {
     this.capabilities = sharedCapabilities(this.driverInfo);
     this.#gate.open();
     this.#hooks.connected(info);
-    if (this.ephemerals.hasDeleted && !info.readOnly) void deleteRevivedEphemerals(this);
+    if (this.ephemerals.isCheckDue && !info.readOnly) void deleteRevivedEphemerals(this);
     this.#watchDeadline();
   }
 
@@ -286,6 +286,7 @@ export class SessionCore implements Route, SessionLink {
     if (this.#ended !== undefined) return;
     this.#disconnectedAt = timers.performance.now();
     this.#gate.close();
+    this.ephemerals.disconnected();
     this.#hooks.suspended(cause);
     for (const listener of [...this.#suspensionListeners]) listener(cause);
   }

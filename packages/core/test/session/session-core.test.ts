@@ -1,58 +1,17 @@
 import os from "node:os";
-import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
+import { ErrorCode } from "@quorate/protocol";
+import { afterEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import { FakeDriver, type FakeSession } from "../../../../test/support/fake/fake-driver.ts";
-import { steadyRandom } from "../../../../test/support/fake/open-client.ts";
 import { flushMicrotasks, rejection, trackSettled } from "../../../../test/support/fake/turns.ts";
-import { silentLogger } from "../../src/diagnostics/logger.ts";
-import type { DriverOptions } from "../../src/driver/driver.ts";
+import { allCapabilities } from "../../src/driver/capabilities.ts";
 import { ClosedError, SessionExpiredError } from "../../src/errors/client-errors.ts";
-import { AuthFailedError } from "../../src/errors/server-errors.ts";
-import { SessionCore, type SessionHooks } from "../../src/session/session-core.ts";
-import { WatchHub } from "../../src/watch/watch-hub.ts";
+import { AuthFailedError, errorFromServer } from "../../src/errors/server-errors.ts";
+import { setSimulationScope } from "../../src/time/simulation-scope.ts";
+import { connectCore, fakeTimersForEach, openCore as open } from "../support/open-core.ts";
 
 const sync = { op: "sync", path: "/" } as const;
 
-interface Opened {
-  readonly core: SessionCore;
-  readonly session: FakeSession;
-  readonly events: string[];
-  /** Each call of the `ended` hook, and whether the signal had already aborted. */
-  readonly endings: { readonly reason: Error; readonly fatal: boolean; readonly aborted: boolean }[];
-}
-
-function open({ sessionTimeoutMs = 8_000, marginMs }: { sessionTimeoutMs?: number; marginMs?: number } = {}): Opened {
-  const driver = new FakeDriver();
-  const events: string[] = [];
-  const endings: Opened["endings"][number][] = [];
-  const hooks: SessionHooks = {
-    connected: () => events.push("connected"),
-    suspended: () => events.push("suspended"),
-    attemptFailed: () => events.push("attemptFailed"),
-    ended: (reason, fatal) => endings.push({ reason, fatal, aborted: core.signal.aborted }),
-  };
-  const options: DriverOptions = {
-    servers: [{ host: "zk", port: 2181 }],
-    sessionTimeoutMs,
-    attemptTimeoutMs: 1_000,
-    readOnly: false,
-    maxRequestBytes: 1_000,
-    credentials: [],
-    sasl: undefined,
-    tls: undefined,
-    random: steadyRandom(),
-    logger: silentLogger,
-  };
-  const watches = new WatchHub();
-  watches.dispatch = ({ path }) => void events.push(`watch ${path}`);
-  const core = new SessionCore(driver, options, marginMs, watches, hooks);
-  return { core, session: driver.session, events, endings };
-}
-
-beforeEach(() => void vi.useFakeTimers());
-afterEach(() => {
-  expect(vi.getTimerCount()).toBe(0);
-  vi.useRealTimers();
-});
+fakeTimersForEach();
 
 describe("the local deadline", () => {
   it("is the send time of the last acknowledged request plus three quarters of the timeout", async () => {
@@ -340,4 +299,297 @@ it("SessionCore forwards watch events and failed attempts", async () => {
   await session.fireWatch("created", "/a");
   expect(events).toEqual(["attemptFailed", "connected", "watch /a"]);
   await core.end(new ClosedError("done"), 2_000);
+});
+
+it("SessionCore reports that the server has delayed the watches", async () => {
+  const { session, events } = await connectCore();
+  await session.delayWatches();
+  expect(events).toEqual(["connected", "watchesDelayed"]);
+});
+
+it("SessionCore ignores the events of a driver that reports them after the session has ended", async () => {
+  const { core, session, events, endings } = open();
+  vi.spyOn(session, "close").mockResolvedValue();
+  await core.end(new ClosedError("done"), 2_000);
+  await session.connect();
+  await session.delayWatches();
+  await session.fireWatch("created", "/a");
+  await session.disconnect();
+  await session.failAttempt({ host: "zk", port: 2181 }, new Error("refused"));
+  await session.expire();
+  expect([events, endings, core.info]).toEqual([[], [], undefined]);
+});
+
+it("a session that its owner ends in the connected hook leaves no timer", async () => {
+  const { core, session, hooks } = open();
+  hooks.connected = () => void core.end(new ClosedError("done"), 2_000);
+  await session.connect();
+  expect(vi.getTimerCount()).toBe(0);
+});
+
+it("the deadline's timer does not keep the process alive", async () => {
+  const setTimer = vi.spyOn(globalThis, "setTimeout");
+  await connectCore();
+  const timers = setTimer.mock.results.map(({ value }) => (value as NodeJS.Timeout).hasRef());
+  setTimer.mockRestore();
+  expect(timers).toEqual([false]);
+});
+
+it("a reconnect does not add a timer", async () => {
+  const { session, reconnect } = await connectCore();
+  await session.disconnect();
+  await reconnect();
+  expect(vi.getTimerCount()).toBe(1);
+});
+
+it.each([
+  ["the server", (session: FakeSession) => session.expire(), "the server reported that the session has expired"],
+  ["the deadline", () => vi.advanceTimersByTimeAsync(6_001), "the local deadline passed"],
+])("the error of a session that %s has ended names the cause", async (_, end, message) => {
+  const { core, session } = open();
+  await session.connect();
+  await end(session);
+  expect(core.signal.reason).toMatchObject({ message: expect.stringContaining(message) });
+});
+
+it("request() rejects with ClosedError after end(), and validUntil stays at the time of the end", async () => {
+  const { core } = await connectCore();
+  const endedAt = performance.now();
+  await core.end(new ClosedError("done"), 2_000);
+  await vi.advanceTimersByTimeAsync(1_000);
+  expect(await rejection(core.request(sync))).toBeInstanceOf(ClosedError);
+  expect(core.validUntil).toBe(endedAt);
+});
+
+describe("the driver's state", () => {
+  const [first, second] = [
+    { host: "a", port: 1 },
+    { host: "b", port: 2 },
+  ];
+
+  it("sessionId and driverInfo describe the server once the session is connected", async () => {
+    const { core, session } = open();
+    expect([core.sessionId, core.driverInfo]).toEqual([undefined, { name: "fake", capabilities: allCapabilities }]);
+    const keeper = new Set(["transactions"] as const);
+    await session.connect({ serverVersion: "3.5", keeper });
+    expect(core).toMatchObject({ sessionId: 1n, seenZxid: 10n, driverInfo: { serverVersion: "3.5", keeper } });
+    expect(core.capabilities).toEqual(keeper);
+    Object.assign(session, { lastRequest: "multi" });
+    await session.expire();
+    expect(core.lastRequest).toBe("multi");
+  });
+
+  it("allTrying lists the servers of all attempts in progress", () => {
+    const { core, session } = open();
+    expect(core.allTrying).toEqual([]);
+    session.trying = first;
+    expect(core.allTrying).toEqual([first]);
+    Object.assign(session, { allTrying: [first, second] });
+    expect(core.allTrying).toEqual([first, second]);
+  });
+
+  it("setServers() and addCredential() reach the driver", async () => {
+    const { core, session } = await connectCore();
+    core.setServers([second]);
+    const credential = Buffer.from("user:password");
+    const adding = core.addCredential({ scheme: "digest", credential });
+    expect(session).toMatchObject({ servers: [second], added: [{ credential }] });
+    session.added[0]?.resolve();
+    await adding;
+  });
+
+  it("closeAtExit() returns the driver's steps, or undefined if the driver has none", () => {
+    const { core, session } = open();
+    expect(core.closeAtExit()).toBeUndefined();
+    const steps = [undefined].values();
+    Object.assign(session, { closeAtExit: () => steps });
+    expect(core.closeAtExit()).toBe(steps);
+  });
+});
+
+describe("an unsupported operation", () => {
+  const listing = { op: "getEphemerals", prefixPath: "/" } as const;
+
+  it("is rejected without a request if the server is too old", async () => {
+    const { core, session } = await connectCore({ serverVersion: "3.5" });
+    expect(await rejection(core.request(listing))).toMatchObject({ code: "UNSUPPORTED" });
+    expect(session.log).toEqual([]);
+  });
+
+  it("passes checkSupport() while disconnected, unless the driver lacks it", async () => {
+    const driver = new FakeDriver();
+    driver.capabilities = new Set(["ephemerals"]);
+    const { core, session } = await connectCore({ serverVersion: "3.5" }, { driver });
+    await session.disconnect();
+    expect(core.checkSupport(listing)).toBeUndefined();
+    expect(core.checkSupport({ op: "whoAmI" })).toMatchObject({ code: "UNSUPPORTED" });
+  });
+});
+
+describe("a session with a read-only server", () => {
+  async function openReadOnly(): Promise<ReturnType<typeof open>> {
+    const opened = open();
+    const connecting = opened.session.connect({ readOnly: true });
+    opened.session.acknowledgedAt = undefined;
+    await connecting;
+    return opened;
+  }
+
+  it("that the server opened lasts while connected, and for one timeout after a disconnect", async () => {
+    const { core, session, endings } = await openReadOnly();
+    await vi.advanceTimersByTimeAsync(20_000);
+    expect(core.validUntil).toBe(Number.NEGATIVE_INFINITY);
+    await session.disconnect();
+    await vi.advanceTimersByTimeAsync(7_999);
+    expect(endings).toEqual([]);
+    await vi.advanceTimersByTimeAsync(2);
+    expect(endings).toMatchObject([{ reason: { endedBy: "deadline" } }]);
+  });
+
+  it("that the quorum opened ends at its deadline", async () => {
+    const { session, endings } = open();
+    await session.connect({ readOnly: true });
+    await vi.advanceTimersByTimeAsync(6_001);
+    expect(endings).toMatchObject([{ reason: { endedBy: "deadline" } }]);
+  });
+});
+
+describe("backOff()", () => {
+  const throttled = errorFromServer(ErrorCode.THROTTLED_OP);
+
+  it.each([
+    [0, 50, 100],
+    [3, 400, 800],
+  ])("after %i failures waits between %i and %i ms", async (failures, minMs, maxMs) => {
+    const { core } = await connectCore();
+    const waiting = trackSettled(core.backOff(throttled, failures));
+    await vi.advanceTimersByTimeAsync(minMs - 1);
+    expect(waiting.state).toBe("pending");
+    await vi.advanceTimersByTimeAsync(maxMs - minMs + 1);
+    expect(waiting.state).toBe("done");
+  });
+
+  it("warns once in 30 s", async () => {
+    const { core, logs } = await connectCore();
+    const warning = "warn the server rejects requests with a transient error; retrying (THROTTLED_OP)";
+    void core.backOff(throttled, 0);
+    await vi.advanceTimersByTimeAsync(29_999);
+    void core.backOff(throttled, 0);
+    expect(logs).toEqual([warning]);
+    await vi.advanceTimersByTimeAsync(1);
+    void core.backOff(throttled, 0);
+    expect(logs).toEqual([warning, warning]);
+  });
+
+  it("rejects with the signal's reason, and resolves when the session ends", async () => {
+    const { core, session } = await connectCore();
+    const controller = new AbortController();
+    const [aborted, ended] = [rejection(core.backOff(throttled, 9, controller.signal)), core.backOff(throttled, 9)];
+    controller.abort(new Error("stop"));
+    expect(await aborted).toBe(controller.signal.reason);
+    await session.expire();
+    await ended;
+  });
+});
+
+describe("announceClose()", () => {
+  it("calls each listener of beforeClose() once, and reports a listener's error", async () => {
+    const { core } = await connectCore();
+    const calls: unknown[] = [];
+    const failure = new Error("the listener's fault");
+    core.beforeClose(() => calls.push("removed"))();
+    core.beforeClose(() => {
+      throw failure;
+    });
+    core.beforeClose(() => calls.push("called"));
+    for (let round = 0; round < 2; round++) core.announceClose((error) => calls.push(error));
+    expect(calls).toEqual([failure, "called"]);
+  });
+
+  it("calls no listener after the session has ended", async () => {
+    const { core, session } = await connectCore();
+    const listener = vi.fn<() => void>();
+    core.beforeClose(listener);
+    await session.expire();
+    core.announceClose(listener);
+    expect(listener).not.toHaveBeenCalled();
+  });
+});
+
+describe("runWhenIdle()", () => {
+  it("runs the action once, after the responses to all earlier and later requests", async () => {
+    const { core, session, send, call } = await connectCore();
+    const action = vi.fn<() => void>();
+    void send(sync);
+    const waiting = core.runWhenIdle(action, new AbortController().signal);
+    void send(sync);
+    expect(session.open[1]?.operation).toEqual({ op: "exists", path: "/", watch: false });
+    await session.serve(2);
+    expect(action).not.toHaveBeenCalled();
+    await session.respondWithError(ErrorCode.THROTTLED_OP);
+    await waiting;
+    await call(sync);
+    expect(action).toHaveBeenCalledOnce();
+  });
+
+  it("resolves without running the action if the signal aborts", async () => {
+    const { core, session } = await connectCore();
+    const [action, controller] = [vi.fn<() => void>(), new AbortController()];
+    const waiting = core.runWhenIdle(action, controller.signal);
+    controller.abort();
+    await waiting;
+    await session.serve();
+    expect(action).not.toHaveBeenCalled();
+  });
+
+  it("is not cancelled by the signal of an earlier call", async () => {
+    const { core, session } = await connectCore();
+    const [action, earlier] = [vi.fn<() => void>(), new AbortController()];
+    void core.runWhenIdle(action, earlier.signal);
+    await session.serve();
+    void core.runWhenIdle(action, new AbortController().signal);
+    earlier.abort();
+    await session.serve();
+    expect(action).toHaveBeenCalledTimes(2);
+  });
+});
+
+describe("while a simulation runs", () => {
+  /** Enters a simulation whose clock is one hour ahead. */
+  function enterSimulation(): void {
+    let isInside = true;
+    const now = performance.now.bind(performance);
+    const clock = vi.spyOn(performance, "now").mockImplementation(() => now() + (isInside ? 3_600_000 : 0));
+    setSimulationScope({
+      isInside: () => isInside,
+      exit: (run) => {
+        const wasInside = isInside;
+        isInside = false;
+        try {
+          return run();
+        } finally {
+          isInside = wasInside;
+        }
+      },
+    });
+    onTestFinished(() => {
+      setSimulationScope(undefined);
+      clock.mockRestore();
+    });
+  }
+
+  it("a real session keeps the real clock if the simulation calls it", async () => {
+    const { core, session, send } = await connectCore();
+    const [now, { validUntil }] = [performance.now(), core];
+    enterSimulation();
+    void send(sync);
+    expect([core.nowMs, core.validUntil, session.open[0]?.sentAt]).toEqual([now, validUntil, now]);
+    await core.end(new ClosedError("done"), 2_000);
+    expect(core.validUntil).toBe(now);
+  });
+
+  it("a simulated session uses the simulation's clock", () => {
+    enterSimulation();
+    expect(open().core.nowMs).toBe(performance.now());
+  });
 });
