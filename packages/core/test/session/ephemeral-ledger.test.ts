@@ -250,14 +250,28 @@ describe.each(serverKinds)("a reconciliation on ZooKeeper %s", (_version, info) 
     expect(core.ephemerals.mayOwn("/missing/n-0000000000")).toBe(true);
   });
 
+  it("keeps a path whose create gets an unknown outcome while it runs", async () => {
+    const opened = await connectCore(info);
+    const { core, session, tree } = opened;
+    await opened.call(create("/a"));
+    tree.delete("/a");
+    await poll(opened);
+    void opened.send(create("/a"));
+    await session.serve(1);
+    session.open.shift()?.reject(new ConnectionLossError("create: timed out", { outcome: "unknown" }));
+    await session.serve();
+    expect(core.ephemerals.mayOwn("/a")).toBe(true);
+  });
+
   it("changes nothing if a request fails", async () => {
     const opened = await connectCore(info);
-    await opened.call(create("/a"));
-    opened.tree.delete("/a");
+    await opened.call(multi(create("/a"), create("/b")));
+    opened.tree.delete("/b");
     await poll(opened);
     await opened.session.serve(1);
     await opened.session.respondWithError(ErrorCode.THROTTLED_OP);
-    expect(bytesOf(opened)).toEqual([6, 0]);
+    await opened.session.serve();
+    expect(bytesOf(opened)).toEqual([12, 0]);
   });
 });
 

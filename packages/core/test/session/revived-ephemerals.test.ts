@@ -92,6 +92,7 @@ describe.each(serverKinds)("on ZooKeeper %s, the check after a reconnect", (_ver
     await check(opened, "/a", "/d/b");
     expect([opened.tree.paths, opened.tree.watched]).toEqual([["/", "/d"], []]);
     expect(opened.logs).toEqual([deletedLog("/a"), deletedLog("/d/b")]);
+    expect(opened.session.log.filter((request) => request.startsWith("exists"))).toHaveLength(2);
   });
 
   it("deletes a revived znode if the response to its delete was lost", async () => {
@@ -247,7 +248,7 @@ describe.each(serverKinds)("on ZooKeeper %s, the check after a reconnect", (_ver
     tree.delete("/a");
     tree.create("/a", CreateMode.ephemeral, 9n);
     await session.serve();
-    expect([tree.paths, logs]).toEqual([["/", "/a"], []]);
+    expect([tree.paths, tree.watched, logs]).toEqual([["/", "/a"], [], []]);
   });
 
   it.each([
@@ -282,7 +283,7 @@ describe.each(serverKinds)("on ZooKeeper %s, the check after a reconnect", (_ver
     opened.tree.set(contender, "changed again");
     await opened.session.serve(1);
     await opened.session.respondWithError(ErrorCode.NO_AUTH);
-    await opened.session.serve();
+    await opened.session.serve(1);
     expect(opened.tree.paths).toEqual(["/"]);
   });
 

@@ -73,9 +73,10 @@ describe("the local deadline", () => {
     await session.connect();
     await vi.advanceTimersByTimeAsync(5_000);
     const reply = core.request(sync);
+    await vi.advanceTimersByTimeAsync(900);
     // The event loop was blocked past the deadline. Its timer fires first; then the socket is read.
-    setTimeout(() => void session.respond(), 1_000);
-    await vi.advanceTimersByTimeAsync(1_000);
+    setTimeout(() => void session.respond(), 100);
+    await vi.advanceTimersByTimeAsync(100);
     await reply;
     await vi.advanceTimersByTimeAsync(1);
     expect(endings).toEqual([]);
