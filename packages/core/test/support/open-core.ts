@@ -33,6 +33,8 @@ export function fakeTimersForEach(): void {
   afterEach(async () => {
     for (const core of connected.splice(0)) await core.end(new ClosedError("done"), 2_000);
     const count = vi.getTimerCount();
+    // Otherwise a later file's call would put back the fake timer function that a spy has replaced.
+    vi.restoreAllMocks();
     vi.useRealTimers();
     expect(count).toBe(0);
   });
