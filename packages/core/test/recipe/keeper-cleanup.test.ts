@@ -183,6 +183,15 @@ describe("EphemeralNode.close()", () => {
     expect([creates(), tree().paths, await setting]).toMatchObject([[], ["/"], { code: "CLOSED" }]);
   });
 
+  it("retries a throttled delete on its own znode", async () => {
+    void (await kept("persistent")).close();
+    await driver.session.serve(2);
+    expect(pending()).toEqual(["delete"]);
+    await driver.session.respondWithError(ErrorCode.THROTTLED_OP);
+    await settle();
+    expect(tree().paths).toEqual(["/"]);
+  });
+
   it("does not retry a throttled delete on a znode that another process has created since", async () => {
     void (await kept("persistent")).close();
     await driver.session.serve(2);

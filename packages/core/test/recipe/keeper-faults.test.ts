@@ -139,7 +139,7 @@ describe("after a lost response", () => {
     process.takeWrites();
     await run();
     expect([process.takeWrites()[0], states]).toEqual(["createContainer /n", ["present", "deleted", reason]]);
-    expect(process.logged.filter((line) => line.includes("failed"))).toEqual([]);
+    expect([node.data, process.logged.filter((line) => line.includes("failed"))]).toEqual(["2", []]);
   });
 
   it("a container does not claim a newer process's equal data after a write that the server rejected", async () => {
@@ -191,6 +191,24 @@ describe("after a lost response", () => {
   });
 });
 
+describe("after another client deletes the znode", () => {
+  it.each([
+    { op: "exists", acl: aclWithout() },
+    { op: "setData", acl: aclWithout() },
+    { op: "getEphemerals", acl: aclWithout("read") },
+  ] as const)("a set() that has reached $op resolves with the create, and writes nothing else", async ({ op, acl }) => {
+    const process = await start();
+    const setting = trackSettled((await process.keep("1", { acl })).set("2"));
+    await process.serveUntil(op);
+    tree.delete("/n");
+    await process.serveUntil("create2");
+    process.takeWrites();
+    expect(setting.state).toBe("pending");
+    await run();
+    expect([setting.state, tree.data("/n"), process.takeWrites()]).toEqual(["done", "2", []]);
+  });
+});
+
 describe("after a connection loss", () => {
   it("a node that was reading its znode watches it again, and writes nothing", async () => {
     const process = await start();
@@ -215,14 +233,17 @@ describe("after a connection loss", () => {
     },
   );
 
-  it("an ephemeral node is absent from the expiry until it is recreated", async () => {
-    const process = await start();
-    const node = await process.keep();
-    await process.expire();
-    expect([reasonOf(node), node.isPresent]).toEqual(["session-lost", false]);
-    await process.reconnect();
-    expect([node.isPresent, process.logged]).toEqual([true, []]);
-  });
+  it.each(["ephemeral", "ephemeral-sequential"] as const)(
+    "an %s node is absent from the expiry until it is recreated",
+    async (mode) => {
+      const process = await start();
+      const node = await process.keep("1", { mode });
+      await process.expire();
+      expect([reasonOf(node), node.isPresent]).toEqual(["session-lost", false]);
+      await process.reconnect();
+      expect([node.isPresent, process.logged]).toEqual([true, []]);
+    },
+  );
 
   it("isPresent of an ephemeral node is false exactly from the session's deadline", async () => {
     const process = await start();

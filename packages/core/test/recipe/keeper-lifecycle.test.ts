@@ -247,6 +247,14 @@ describe("close()", () => {
     expect([closing.state, process.logged]).toEqual(["done", []]);
   });
 
+  it("of an ephemeral node resolves immediately if its session has expired", async () => {
+    const process = await start();
+    const node = await process.keep();
+    await process.expire();
+    await served(node.close());
+    expect(reasonOf(node)).toBe("closed");
+  });
+
   it("of a persistent node waits 2 s after the session has ended, and deletes the znode later", async () => {
     const process = await start();
     const node = await process.keep("1", { mode: "persistent" });

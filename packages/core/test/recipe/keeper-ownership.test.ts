@@ -92,6 +92,15 @@ describe.each([
     });
 
     if (mode === "container") {
+      it("neither process creates a child, which would let the server remove the container", async () => {
+        await keeper("old");
+        const next = await keeper("new");
+        expect(statOf().cversion).toBe(0);
+        await served(next.node.close());
+        await run(100);
+        expect([tree.data("/n"), statOf().cversion]).toEqual(["old", 0]);
+      });
+
       it("the newer process owns the path after an operator deletes the znode", async () => {
         const old = await keeper("old");
         await keeper("new");
@@ -299,6 +308,20 @@ describe("keep() over another process's persistent znode", () => {
     expect([tree.data("/n"), process.logged]).toEqual(["1", []]);
   });
 
+  it("leaves the znode without a warning if it is aborted after the server has rejected the takeover", async () => {
+    tree.create("/n", 0, 0n, "1");
+    const process = await start();
+    const controller = new AbortController();
+    process.rejects = { multi: ErrorCode.THROTTLED_OP };
+    process.keeping("1", { mode: "persistent", signal: controller.signal });
+    await process.serveUntil("multi");
+    controller.abort();
+    await process.serveOne();
+    process.rejects = {};
+    await run(1_000);
+    expect([tree.paths, process.logged]).toEqual([["/", "/n"], []]);
+  });
+
   it("retries after 500 ms if the takeover is throttled", async () => {
     const { process, keeping } = await takingOver();
     await process.serveUntil("multi");
@@ -385,6 +408,18 @@ describe("a znode of another kind at the path", () => {
     tree.delete("/n");
     await served(keeping.promise);
     expect([tree.data("/n"), tree.watched, process.logged]).toEqual(["1", ["/n"], []]);
+  });
+
+  it("does not delay keep() if it is replaced just before the watch is set", async () => {
+    tree.create("/n", 1, 99n);
+    const process = await start();
+    const keeping = process.keeping("1", { mode: "persistent" });
+    await process.serveUntil("exists");
+    await process.serveOne();
+    tree.delete("/n");
+    tree.create("/n");
+    await served(keeping.promise);
+    expect(tree.data("/n")).toBe("1");
   });
 
   it("is reported as an error in the state of an ephemeral node that existed before", async () => {

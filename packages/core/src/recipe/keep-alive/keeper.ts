@@ -476,12 +476,11 @@ export class Keeper {
   }
 
   #setState(state: NodeState): void {
-    if (!isSame(this.state.value, state)) this.state.set(state);
+    if (!isSameAbsence(this.state.value, state)) this.state.set(state);
   }
 }
 
-function isSame(before: NodeState, after: NodeState): boolean {
-  if (before.kind === "present") return after.kind === "present" && after.czxid === before.czxid;
+function isSameAbsence(before: NodeState, after: NodeState): boolean {
   return (
     before.kind === "absent" &&
     after.kind === "absent" &&
