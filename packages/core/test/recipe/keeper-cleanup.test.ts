@@ -227,6 +227,16 @@ describe("EphemeralNode.close()", () => {
     expect(tree().paths).toEqual(["/"]);
   });
 
+  it("restores the data of another open node of the same client that shares the ephemeral znode", async () => {
+    await kept("ephemeral");
+    const second = await kept("ephemeral", "2");
+    await settle();
+    expect(tree().data("/n")).toBe("2");
+    void second.close();
+    await settle();
+    expect(tree().data("/n")).toBe("1");
+  });
+
   it("resolves after 2 s on a read-only server, and deletes the znode when the quorum is back", async () => {
     const node = await kept("persistent");
     await driver.session.expire();

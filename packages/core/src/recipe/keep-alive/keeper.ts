@@ -104,6 +104,7 @@ export class Keeper {
         isClosing: () => this.#stop.signal.aborted,
         hasNode: () => !this.#stop.signal.aborted && this.#node !== undefined,
         wake: () => this.#wakeup.notify(),
+        rewrite: () => this.#touch(),
       });
     }
     this.#stopAdapter = inBackground(() => adapter?.watch(() => this.#touch()));
@@ -228,7 +229,7 @@ export class Keeper {
           await onBehalfOf(this.#writers.keys(), () => this.#maintain(node));
         } else if (this.#gate !== undefined && this.#gate.isHealthy === undefined) {
           await this.#wakeup.wait();
-        } else if (this.#siblings?.some("isClosing")) {
+        } else if (this.#siblings?.isAnyClosing) {
           // Its cleanup would delete the znode that this keeper adopts.
           await this.#wakeup.wait();
         } else {
@@ -430,8 +431,7 @@ export class Keeper {
 
   async #remove(session: Session): Promise<true> {
     const node = { session, path: this.#node?.path ?? this.#creation.path };
-    const isShared = this.#ownership.isEphemeral && this.#siblings?.some("hasNode");
-    if (this.#mayExist && !isShared) {
+    if (this.#mayExist && !(this.#ownership.isEphemeral && this.#siblings?.handOver())) {
       if (this.#disposal === "undo" && this.#isInherited) logLeft(node);
       else await removeOwn(node, this.#ownership);
     }

@@ -9,6 +9,8 @@ export interface Sibling {
   hasNode(): boolean;
   /** Called when another sibling has finished its cleanup. */
   wake(): void;
+  /** Called when another sibling has left a shared znode, which may hold that sibling's data. */
+  rewrite(): void;
 }
 
 const keepers = sharedState("keepers", () => new WeakMap<Client, Map<string, Set<Sibling>>>());
@@ -31,8 +33,19 @@ export class Siblings {
     keepers.set(client, this.#paths.set(path, this.#all.add(self)));
   }
 
-  some(condition: "isClosing" | "hasNode"): boolean {
-    return [...this.#all].some((sibling) => sibling !== this.#self && sibling[condition]());
+  get #others(): Sibling[] {
+    return [...this.#all].filter((sibling) => sibling !== this.#self);
+  }
+
+  get isAnyClosing(): boolean {
+    return this.#others.some((sibling) => sibling.isClosing());
+  }
+
+  /** Leaves an ephemeral znode to the newest open sibling that shares it. Returns false if there is none. */
+  handOver(): boolean {
+    const newest = this.#others.filter((sibling) => sibling.hasNode()).at(-1);
+    newest?.rewrite();
+    return newest !== undefined;
   }
 
   leave(): void {
