@@ -216,6 +216,8 @@ export class RequestExecutor {
         random,
         signal,
         shouldRetry: (error) => !isOver() && this.#canRetry(error, mode, lost),
+        // Unsent requests wait for the next connection in the order of their calls, which the jitter would shuffle.
+        skipsDelay: (error) => isUnsent(error) && !this.#route.connected,
       }).catch((error: unknown) => {
         // While the outcome of a write is unknown, report the error of the attempt whose response was lost.
         throw lost === undefined || mode === "read" ? error : lost.error;
@@ -261,6 +263,10 @@ export class RequestExecutor {
 }
 
 const localErrorDelayMs = 20;
+
+function isUnsent(error: Error): boolean {
+  return error instanceof ConnectionLossError && error.outcome === "not-applied";
+}
 
 /** Also false for a value that is not a signal, which `withDeadlineSignal()` then reports. */
 function isLive(signal: unknown): boolean {

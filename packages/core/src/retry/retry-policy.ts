@@ -46,6 +46,8 @@ export interface RetryRun {
   readonly random: RandomSource;
   readonly signal: AbortSignal;
   readonly shouldRetry: (error: Error) => boolean;
+  /** Whether to retry without the delay. Default: never. */
+  readonly skipsDelay?: (error: Error) => boolean;
 }
 
 /**
@@ -54,7 +56,7 @@ export interface RetryRun {
  */
 export function retryWithPolicy<T>(
   attempt: () => Promise<T>,
-  { policy, random, signal, shouldRetry }: RetryRun,
+  { policy, random, signal, shouldRetry, skipsDelay }: RetryRun,
 ): Promise<T> {
   // Scaling the first delay jitters the whole series.
   const initialMs = Math.round(policy.minDelayMs * (1 + random.float()));
@@ -65,7 +67,7 @@ export function retryWithPolicy<T>(
     async shouldRetry({ error, retriesConsumed }) {
       if (!shouldRetry(error)) return false;
       const delayMs = backoffMs(retriesConsumed, { initialMs, maxMs: policy.maxDelayMs, jitter: 0 });
-      if (delayMs > 0) await pause(delayMs, signal);
+      if (delayMs > 0 && skipsDelay?.(error) !== true) await pause(delayMs, signal);
       return true;
     },
   });

@@ -121,6 +121,26 @@ describe("the session survives", () => {
   });
 });
 
+it("writes that waited for the send window keep their order after a disconnect", async () => {
+  await using client = await connected();
+  const before = server.connection;
+  slowLink({ latencyMs: 200 });
+  const data = new Uint8Array(300_000);
+  const paths = Array.from({ length: 30 }, (_, index) => `/${index}`);
+  const writes = Promise.allSettled(
+    paths.map((path, index) => client.set(path, data, index % 3 === 0 ? { timeoutMs: 5000 } : {})),
+  );
+  await advance(1);
+  before.peer.close();
+  await advance(2000);
+  const applied = (await writes).flatMap(({ status }, index) => (status === "fulfilled" ? [paths[index]] : []));
+  expect(applied).toEqual(paths.slice(4));
+  const resent = server.connection.received.flatMap(({ operation }) =>
+    operation?.op === "setData" ? [operation.path] : [],
+  );
+  expect(resent).toEqual(applied);
+});
+
 it("the send window grows on a fast link with a long round trip", async () => {
   await using client = await connected();
   slowLink({ latencyMs: 200 });
