@@ -526,6 +526,9 @@ function currentRoute(session: () => Route, whenConnected: Route["whenConnected"
     get seenZxid() {
       return session().seenZxid;
     },
+    get signal() {
+      return session().signal;
+    },
     request: (operation) => session().request(operation),
     whenConnected,
   };

@@ -1,5 +1,5 @@
 import { ErrorCode, type Operation, type OperationName, type Reply, type Stat } from "@quorate/protocol";
-import { onAbort, pause } from "../async/abort.ts";
+import { onAbort } from "../async/abort.ts";
 import { aborted, type CallOptions, withDeadline, withDeadlineSignal } from "../async/deadline.ts";
 import { type WaitLimit } from "../async/gate.ts";
 import { type OperationTrace, operationChannel, traced } from "../diagnostics/tracing.ts";
@@ -211,10 +211,11 @@ export class RequestExecutor {
       }
     };
     const withRetries = (signal: AbortSignal): Promise<Reply<Name>> =>
-      retryWithPolicy(() => attempt(signal).catch((error: unknown) => this.#yieldAndThrow(error, signal)), {
+      retryWithPolicy(() => attempt(signal), {
         policy,
         random,
         signal,
+        sessionSignal: () => this.#route.signal,
         shouldRetry: (error) => !isOver() && this.#canRetry(error, mode, lost),
         // Unsent requests wait for the next connection in the order of their calls, which the jitter would shuffle.
         skipsDelay: (error) => isUnsent(error) && !this.#route.connected,
@@ -229,16 +230,6 @@ export class RequestExecutor {
     } catch (error) {
       throw this.#withCallerNames(error, operation, callOptions);
     }
-  }
-
-  /**
-   * Every retry loop relies on the next request to wait for a connection after a ConnectionLossError. A driver can also
-   * reject with that error while it stays connected, as it does with a full send buffer. The loop would then spin in
-   * microtasks and the buffer would never drain, so the error is delayed here, for all loops.
-   */
-  async #yieldAndThrow(error: unknown, signal: AbortSignal): Promise<never> {
-    if (error instanceof ConnectionLossError && this.#route.connected) await pause(localErrorDelayMs, signal);
-    throw error;
   }
 
   /** @param lost the attempt whose outcome is unknown, if any */
@@ -261,8 +252,6 @@ export class RequestExecutor {
     return withCallerNames(error, operation as Operation, this.chroot, callOptions[errorTarget]);
   }
 }
-
-const localErrorDelayMs = 20;
 
 function isUnsent(error: Error): boolean {
   return error instanceof ConnectionLossError && error.outcome === "not-applied";

@@ -13,6 +13,8 @@ export interface Route {
   checkSupport(operation: Operation): Error | undefined;
   /** The highest zxid seen in that session. Undefined if the driver does not report it. */
   readonly seenZxid: bigint | undefined;
+  /** Aborts when that session ends. */
+  readonly signal: AbortSignal;
   request<Name extends OperationName>(operation: Operation<Name>): Promise<Reply<Name>>;
   whenConnected(options: WaitOptions): Promise<void>;
   /**

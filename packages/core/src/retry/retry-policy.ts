@@ -48,6 +48,8 @@ export interface RetryRun {
   readonly shouldRetry: (error: Error) => boolean;
   /** Whether to retry without the delay. Default: never. */
   readonly skipsDelay?: (error: Error) => boolean;
+  /** Returns a signal that ends a backoff early, so that its timer does not outlast `close()`. */
+  readonly sessionSignal?: () => AbortSignal;
 }
 
 /**
@@ -56,7 +58,7 @@ export interface RetryRun {
  */
 export function retryWithPolicy<T>(
   attempt: () => Promise<T>,
-  { policy, random, signal, shouldRetry, skipsDelay }: RetryRun,
+  { policy, random, signal, shouldRetry, skipsDelay, sessionSignal }: RetryRun,
 ): Promise<T> {
   // Scaling the first delay jitters the whole series.
   const initialMs = Math.round(policy.minDelayMs * (1 + random.float()));
@@ -67,7 +69,7 @@ export function retryWithPolicy<T>(
     async shouldRetry({ error, retriesConsumed }) {
       if (!shouldRetry(error)) return false;
       const delayMs = backoffMs(retriesConsumed, { initialMs, maxMs: policy.maxDelayMs, jitter: 0 });
-      if (delayMs > 0 && skipsDelay?.(error) !== true) await pause(delayMs, signal);
+      if (delayMs > 0 && skipsDelay?.(error) !== true) await pause(delayMs, signal, sessionSignal?.());
       return true;
     },
   });

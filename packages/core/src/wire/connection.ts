@@ -27,7 +27,6 @@ import {
   isCredentialRejected,
   replyHeaderBytes,
   responseTooLargeError,
-  sendBufferFullError,
   sessionFailureOf,
   sessionMovedError,
   sessionRejectedError,
@@ -126,8 +125,7 @@ export class Connection implements SessionConnection, HeartbeatTarget {
   }
 
   request(operation: Operation): Promise<never> {
-    if (!this.#bufferLimit.admit(operation, this.#outbox.queuedBytes))
-      return Promise.reject(sendBufferFullError(operation));
+    if (!this.#bufferLimit.admit(operation, this.#outbox.queuedBytes)) return this.#bufferLimit.reject(operation);
     const xid = nextXid(this.#xid);
     const { batch } = this.#outbox;
     try {
@@ -212,6 +210,7 @@ export class Connection implements SessionConnection, HeartbeatTarget {
     this.#ended = true;
     this.#heartbeat?.stop();
     this.#rearmer?.stop();
+    this.#bufferLimit.rejectNow();
     this.#outbox.close();
     this.#stream.destroy();
   }

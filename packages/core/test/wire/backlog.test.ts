@@ -2,6 +2,7 @@ import { ErrorCode, type Operation, Xid } from "@quorate/protocol";
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import { silentLogger } from "../../src/diagnostics/logger.ts";
 import { type ConnectOptions, connect } from "../../src/index.ts";
+import { watchOnce } from "../../src/recipe/deletion-watch.ts";
 import { retryIdempotent, retryInSession } from "../../src/recipe/retry.ts";
 import { SendBufferLimit } from "../../src/wire/send-buffer-limit.ts";
 import { wireDriver } from "../../src/wire/wire-driver.ts";
@@ -62,6 +63,31 @@ describe("a full send buffer", () => {
     await Promise.all([expect(result).resolves.toBeDefined(), advance(300)]);
   });
 
+  it("lets timers run while a recipe retries to set a watch", async () => {
+    await using client = await connected();
+    setQueuedBytes(fullBytes);
+    setTimeout(() => setQueuedBytes(0), 200);
+    const arm = async (): Promise<unknown> => {
+      for (let attempts = 0; attempts < 20; attempts++) {
+        const { reply } = watchOnce(client.session, { kind: "exists", path: "/a" }, () => {});
+        const found = await reply.catch(() => client.session.whenConnected().then(() => undefined));
+        if (found !== undefined) return found;
+      }
+      throw new Error("the loop spins");
+    };
+    await Promise.all([expect(arm()).resolves.toBeDefined(), advance(300)]);
+  });
+
+  it("leaves no backoff timer after close(), and the call rejects with CLOSED", async () => {
+    const client = await connected({ retry: { minDelayMs: 60_000, maxDelayMs: 60_000 } });
+    setQueuedBytes(fullBytes);
+    const failure = rejection(client.exists("/a"));
+    await advance(100);
+    await Promise.all([client.close(), advance(100)]);
+    expect(vi.getTimerCount()).toBe(0);
+    expect(await failure).toMatchObject({ code: "CLOSED" });
+  });
+
   it("accepts deletes, pings and closeSession, and rejects other requests", async () => {
     const { session } = open(network);
     await advance(100);
@@ -70,9 +96,9 @@ describe("a full send buffer", () => {
     const write = { op: "setData", path: "/a", data: null, version: -1 } as const;
     await session.request(release);
     await session.request({ op: "multi", operations: [{ op: "check", path: "/b", version: 0 }, release] });
-    const mixed = session.request({ op: "multi", operations: [write, release] });
-    expect(await rejection(mixed)).toMatchObject({ code: "CONNECTION_LOSS", outcome: "not-applied" });
+    const mixed = rejection(session.request({ op: "multi", operations: [write, release] }));
     await advance(1000);
+    expect(await mixed).toMatchObject({ code: "CONNECTION_LOSS", outcome: "not-applied" });
     await session.close();
     expect(server.connection.log).toEqual(["delete", "multi", "ping", "closeSession"]);
   });

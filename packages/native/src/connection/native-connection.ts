@@ -11,7 +11,6 @@ import {
   pingIntervalStart,
   SendBufferLimit,
   type SessionConnection,
-  sendBufferFullError,
   sessionFailureOf,
   sessionMovedError,
   timers,
@@ -132,7 +131,7 @@ export class NativeConnection implements SessionConnection, HeartbeatTarget {
       const error = checkSupport(driverInfo, operation) ?? validateOperation(operation, this.#options.maxRequestBytes);
       if (error !== undefined) return waiter.reject(error);
       if (!this.#bufferLimit.admit(operation, this.#relay.queuedBytes))
-        return waiter.reject(sendBufferFullError(operation));
+        return void this.#bufferLimit.reject(operation).catch(waiter.reject);
       this.#pacer.enqueue(() => this.#submit({ ...waiter, operation }));
     });
   }
@@ -246,6 +245,7 @@ export class NativeConnection implements SessionConnection, HeartbeatTarget {
     this.#ended = true;
     this.#heartbeat?.stop();
     this.#rearmer?.stop();
+    this.#bufferLimit.rejectNow();
     this.#relay.dismissClient(() => this.#client.isConnected && this.#client.submit(anyRead) === 0);
     this.#relay.destroy();
     this.#client.dispose();
