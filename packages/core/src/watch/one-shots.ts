@@ -166,7 +166,11 @@ export class OneShots {
   #handleResponse(shot: OneShotRecord, response: OneShotReplies[OneShotKind]): void {
     shot.hasResponse = true;
     shot.baseline = statOf(response);
-    if (shot.early !== undefined) return this.#fire(shot, shot.early);
+    if (shot.early !== undefined) {
+      this.#fire(shot, shot.early);
+      // An earlier watch caused that event, so the watch of this read is still set.
+      return this.#unwatch(shot);
+    }
     if (shot.isPiggybacked && !this.#isCovered(shot.path, shot.kind)) this.#verify(shot);
   }
 

@@ -90,6 +90,13 @@ describe("once()", () => {
     expect(received).toEqual(["data: dataChanged /a"]);
   });
 
+  it("removes the read's watch from the server after an early event", async () => {
+    once("exists");
+    dispatch("deleted", "/a");
+    await link.answer(noNode());
+    expect(link.log).toEqual(["exists /a watch", "removeWatches /a data"]);
+  });
+
   it("never fires after the session has ended", async () => {
     once("exists");
     await link.answer(found);
