@@ -2,7 +2,8 @@ import { describe, expect, test } from "vitest";
 import { scenarios } from "./scenarios/index.ts";
 import { type Fault, type FaultName, faults } from "./support/faults.ts";
 import { describeOperation } from "./support/link.ts";
-import { type Case, runCase } from "./support/run-case.ts";
+import { type Recovery, samplePairs } from "./support/pairs.ts";
+import { type CaseResult, type Injection, runCase } from "./support/run-case.ts";
 import type { Scenario } from "./support/scenario.ts";
 import { allFaults, type VariantName, variants } from "./support/variants.ts";
 
@@ -16,42 +17,62 @@ function isSelected(only: string | undefined, name: string): boolean {
   return !only || only === name;
 }
 
-function faultsOf({ holdsLeases }: Scenario, name: VariantName): readonly FaultName[] {
+function faultsOf({ holdsLeases, keeps }: Scenario, name: VariantName): readonly FaultName[] {
   const { faults: usual, impossible = [] } = variants[name];
   const possible = allFaults.filter((fault) => !impossible.includes(fault));
   if (onlyFault) return possible.filter((fault) => fault === onlyFault);
   if (extent === "quick") return holdsLeases === true ? ["throttled-long"] : [];
   if (extent === "full") return possible;
-  return name === "default" && holdsLeases === true ? [...usual, "partition"] : usual;
+  if (name !== "default") return usual;
+  if (keeps !== undefined) return [...usual, "abandoned-before", "abandoned-after"];
+  return holdsLeases === true ? [...usual, "partition"] : usual;
+}
+
+/** The pair of faults that `SWEEP_CASE` names, as in `response-lost+abort/3+5`. */
+function selectedPair(): Injection[] | undefined {
+  if (onlyFault?.includes("+") !== true) return undefined;
+  const numbers = onlyRequest?.split("+") ?? [];
+  return onlyFault.split("+").map((name, index) => ({ name: name as FaultName, at: Number(numbers[index]) }));
 }
 
 /** @returns one line for each case that fails */
 async function sweep(scenario: Scenario, variant: VariantName): Promise<string[]> {
   const failures: string[] = [];
-  const run = async (spec: Case, label: string): ReturnType<typeof runCase> => {
-    const result = await runCase(spec);
+  const run = async (...injections: Injection[]): Promise<CaseResult> => {
+    const result = await runCase({ scenario, variant, injections });
     const [first] = result.violations;
-    if (first !== undefined) failures.push(`SWEEP_CASE='${scenario.name}/${variant}/${label}: ${first}`);
-    const isShown = spec.fault === undefined ? onlyFault === "none" : Boolean(onlyRequest);
+    // Runs are deterministic, so each one reaches its faults.
+    const requests = injections.map(({ at }) => result.requests[at - 1] ?? expect.unreachable(`no request ${at}`));
+    if (first !== undefined) {
+      const names = injections.map(({ name }) => name).join("+") || "none";
+      const where = requests.map((request) => ` at ${describeOperation(request).slice(0, 80)}`).join(" and");
+      const numbers = injections.map(({ at }) => at).join("+");
+      failures.push(`SWEEP_CASE='${scenario.name}/${variant}/${names}/${numbers}'${where}: ${first}`);
+    }
+    const isShown = injections.length === 0 ? onlyFault === "none" : Boolean(onlyRequest);
     if (isShown) console.log([result.timeline(), ...result.violations].join("\n"));
     return result;
   };
-  const { requests, violations } = await run({ scenario, variant }, "none'");
+  const { requests, violations } = await run();
   if (violations.length > 0) return failures;
   expect(requests).not.toEqual([]);
   const matters = extent === "full" || onlyRequest ? undefined : variants[variant].requests;
-  for (const name of faultsOf(scenario, variant)) {
+  const recoveries: Recovery[] = [];
+  for (const name of faultsOf(scenario, variant).filter(scenario.suffers ?? (() => true))) {
     const fault: Fault = faults[name];
     for (const [index, request] of requests.entries()) {
-      const at = index + 1;
+      const first = { name, at: index + 1 };
       if (fault.appliesTo?.(request) === false || matters?.(request, index) === false) continue;
-      if (!isSelected(onlyRequest, String(at))) continue;
-      const label = `${name}/${at}' at ${describeOperation(request).slice(0, 80)}`;
-      const result = await run({ scenario, variant, fault: { name, at } }, label);
-      // Runs are deterministic, so each one reaches its fault.
-      expect(result.requests[index]?.op, label).toBe(request.op);
+      if (!isSelected(onlyRequest, String(first.at))) continue;
+      const result = await run(first);
+      expect(result.requests[index]?.op, `${name}/${first.at}`).toBe(request.op);
+      if (result.violations.length === 0) recoveries.push({ first, requests: result.requests });
     }
   }
+  const pair = selectedPair();
+  if (pair !== undefined) await run(...pair);
+  if (onlyFault || onlyRequest || extent === "quick" || variant !== "default") return failures;
+  for (const sampled of samplePairs(recoveries, extent === "full" ? 300 : 12)) await run(...sampled);
   return failures;
 }
 

@@ -22,6 +22,8 @@ export const configScenarios: readonly Scenario[] = [
   },
   {
     name: "ConfigWatcher that writes with a history",
+    // These servers have only one-shot watches, so an open watcher can be denied its next one, and then closes.
+    allows: (effect, { keepsWatches }) => (effect === "denial" && keepsWatches === true ? "CLOSED" : undefined),
     hasAcl: true,
     start:
       ({ client, other, acl, opens, reads, writes }) =>

@@ -1,26 +1,28 @@
 import { EphemeralNode, Group, type GroupEvent, type KeepOptions, watchAlive } from "@quorate/liveness";
 import { expect } from "vitest";
 import type { Scenario } from "../support/scenario.ts";
-import { pair, textAt } from "../support/steps.ts";
+import { holdUnderFault, pair, textAt } from "../support/steps.ts";
+import { sleep } from "../support/virtual-time.ts";
 
 function kept(options: KeepOptions, more: Pick<Scenario, "unsupported"> = {}): Scenario {
   return {
     name: `EphemeralNode in mode ${options.mode}`,
     hasAcl: true,
     deletes: /^\/deep\/node/,
+    keeps: /^\/deep\/[^/]*node[^/]*$/,
+    survivesRestore: true,
     ...more,
-    start:
-      ({ client, other, acl, opens, waits, until }) =>
-      async () => {
-        const node = await opens((call) => EphemeralNode.keep(client, "/deep/node", "1", { ...options, acl, ...call }));
-        await waits((call) => node.set("2", call));
-        const path = (): string => (node.state.kind === "present" ? node.state.path : node.path);
-        const isStored = async (): Promise<boolean> => node.isPresent && (await textAt(other, path())) === "2";
-        await until(isStored);
-        if (options.mode !== "ephemeral") return;
-        await other.delete(path());
-        await until(isStored);
-      },
+    start: (scene) => async () => {
+      const { client, other, acl, opens, waits, until } = scene;
+      const node = await opens((call) => EphemeralNode.keep(client, "/deep/node", "1", { ...options, acl, ...call }));
+      await waits((call) => node.set("2", call));
+      const path = (): string => (node.state.kind === "present" ? node.state.path : node.path);
+      const isStored = async (): Promise<boolean> => node.isPresent && (await textAt(other, path())) === "2";
+      await until(isStored);
+      if (options.mode === "ephemeral") await other.delete(path());
+      await scene.work();
+      await until(isStored);
+    },
   };
 }
 
@@ -42,23 +44,33 @@ export const livenessScenarios: readonly Scenario[] = [
   kept({ mode: "ttl", ttlMs: 600_000 }, { unsupported: ["3.4", "keeper"] }),
   {
     name: "EphemeralNode that leaves its znode",
+    keeps: /^\/node$/,
     start:
-      ({ client, other, waits, cleans, defer }) =>
+      ({ client, other, waits, cleans, leaves }) =>
       async () => {
         const node = await waits((call) => EphemeralNode.keep(client, "/node", "1", { mode: "persistent", ...call }));
-        defer(async () => expect(await textAt(other, "/node")).toBe("1"));
         await cleans(() => node.leave());
+        expect(await textAt(other, "/node")).toBe("1");
+        leaves("/node");
       },
   },
   {
     name: "Group member that replaces an earlier one",
     hasAcl: true,
-    start({ client, other, acl, opens, until }) {
+    keeps: /^\/group\/id$/,
+    start(scene) {
+      const { client, other, acl, opens, watches, until } = scene;
       const group = new Group(client, "/group");
       return async () => {
         await other.create("/group/id", "old", { mode: "ephemeral", parents: true, acl });
         try {
+          // The client is notified of the deletion of the earlier znode.
+          const events = watches((call) => group.watch(call));
+          await until(() => events.length > 0);
           const member = await opens((call) => group.join("id", "new", { acl, ...call }));
+          await holdUnderFault(scene);
+          // Long enough for two reconnects.
+          await sleep(500);
           await until(async () => member.isPresent && (await textAt(other, "/group/id")) === "new");
         } finally {
           if ((await textAt(other, "/group/id")) === "old") await other.delete("/group/id");

@@ -24,6 +24,8 @@ function queued(
     hasAcl: true,
     recoversWrites: true,
     unsupported: ["3.4"],
+    // A queue keeps its unused marker for the next transaction.
+    lingersMs: 200,
     start(scene) {
       const { acl } = scene;
       const [mine, theirs] = pair(scene, (client) => new Queue<string>(client, "/queue", { ...options, acl }));
@@ -171,5 +173,7 @@ export const queueScenarios: readonly Scenario[] = [
     }),
     // Deleting a dead letter is a plain write, whose outcome can be unknown.
     recoversWrites: false,
+    // A read-only member lacks the dead letters that were added after it lost the quorum.
+    allows: (effect) => (effect === "read-only" ? "NO_NODE" : undefined),
   },
 ];

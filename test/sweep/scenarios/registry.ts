@@ -3,7 +3,8 @@ import { ServiceRegistry, type ServiceType } from "@quorate/registry";
 import { DubboRegistry } from "@quorate/registry/dubbo";
 import { vi } from "vitest";
 import type { Scenario } from "../support/scenario.ts";
-import { pair, textAt } from "../support/steps.ts";
+import { holdUnderFault, pair, textAt } from "../support/steps.ts";
+import { sleep } from "../support/virtual-time.ts";
 
 const instance = { name: "orders", id: "one", address: "10.0.0.1", port: 1 };
 const provider = { name: "demo.Greeter", address: "10.0.0.1", port: 1 };
@@ -13,6 +14,8 @@ function registered(serviceType: ServiceType): Scenario {
     name: `ServiceRegistry with a ${serviceType} registration`,
     hasAcl: true,
     deletes: /^\/services\/orders\/./,
+    keeps: /^\/services\/orders\/one$/,
+    survivesRestore: true,
     start({ client, other, acl, waits, cleans, defer, until }) {
       const registry = new ServiceRegistry(client, { basePath: "/services" });
       return async () => {
@@ -28,6 +31,34 @@ function registered(serviceType: ServiceType): Scenario {
 export const registryScenarios: readonly Scenario[] = [
   registered("DYNAMIC"),
   registered("STATIC"),
+  {
+    name: "ServiceRegistry with a PERMANENT registration",
+    keeps: /^\/services\/orders\/one$/,
+    start({ client, waits, cleans, leaves }) {
+      const registry = new ServiceRegistry(client, { basePath: "/services" });
+      return async () => {
+        const registration = await waits((call) =>
+          registry.register({ ...instance, serviceType: "PERMANENT", ...call }),
+        );
+        await cleans(() => registration.close());
+        leaves(registration.instance.path);
+      };
+    },
+  },
+  {
+    name: "ServiceRegistry that closes a STATIC registration in a later session",
+    suffers: (fault) => fault === "read-only",
+    deletes: /^\/services\/orders\/./,
+    start(scene) {
+      const registry = new ServiceRegistry(scene.client, { basePath: "/services" });
+      return async () => {
+        await scene.opens((call) => registry.register({ ...instance, serviceType: "STATIC", ...call }));
+        void holdUnderFault(scene);
+        // On a read-only server, the client has opened its next session by then.
+        await sleep(9_000);
+      };
+    },
+  },
   {
     name: "ServiceRegistry that closes during register()",
     start:

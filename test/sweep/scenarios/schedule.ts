@@ -10,6 +10,7 @@ import {
 import { expect } from "vitest";
 import type { Scenario } from "../support/scenario.ts";
 import { pair } from "../support/steps.ts";
+import { sleep } from "../support/virtual-time.ts";
 
 const path = "/schedule";
 
@@ -37,7 +38,32 @@ export const scheduleScenarios: readonly Scenario[] = [
     },
   },
   {
+    name: "Schedule that another client triggers",
+    suffers: (fault) => fault === "watches-throttled",
+    start(scene) {
+      const { other, runs, until } = scene;
+      const [mine, theirs] = pair(scene, (client, id) => new Schedule(client, path, { every: "1d", id }));
+      return async () => {
+        let hasRun = false;
+        runs((call) => mine.run(() => (hasRun = true), call));
+        await until(async () => (await readSchedule(other, path)) !== undefined);
+        // This creates the znode `control`. A watch on a missing znode does not depend on a zxid.
+        await theirs.pause();
+        await theirs.resume();
+        await sleep(50);
+        await theirs.trigger();
+        const triggeredAt = performance.now();
+        // After an expiry, the run may be recorded although the job has not started.
+        await until(async () => hasRun || (await readSchedule(other, path))?.pendingTriggers?.length === undefined);
+        // Without the watch event, the schedule finds the trigger only after a minute.
+        expect(performance.now() - triggeredAt).toBeLessThan(40_000);
+      };
+    },
+  },
+  {
     name: "Schedule operator",
+    // A restore removes runs from the history, which round 2 counts.
+    suffers: (fault) => fault !== "restore",
     start(scene) {
       const { other, reads, writes, until, meanwhile } = scene;
       const [mine, theirs] = pair(scene, (client, id) => new Schedule(client, path, { every: "1d", id }));

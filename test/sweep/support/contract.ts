@@ -10,10 +10,15 @@ import type { Variant } from "./variants.ts";
 export type CallKind = "waiting" | "read" | "write" | "cleanup";
 
 /** The error codes with which a call may reject after a fault. */
-export function allowedCodes(
+export function allowedCodes(kind: CallKind, effect: Effect, variant: Variant, scenario: Scenario): readonly string[] {
+  const extra = kind === "write" ? scenario.allows?.(effect, variant) : undefined;
+  return [...commonCodes(kind, effect, variant, scenario), ...(extra === undefined ? [] : [extra])];
+}
+
+function commonCodes(
   kind: CallKind,
   effect: Effect,
-  { client, server, keepsWatches }: Variant,
+  { client, server }: Variant,
   scenario: Scenario,
 ): readonly string[] {
   const isOneShot = kind === "read" || kind === "write";
@@ -28,17 +33,17 @@ export function allowedCodes(
     case "expiry":
       return isOneShot ? ["CONNECTION_LOSS", "SESSION_EXPIRED", "LEASE_LOST"] : ["LEASE_LOST"];
     case "read-only":
-      // A read-only member lacks the znodes that were created after it lost the quorum.
-      return isOneShot
-        ? ["CONNECTION_LOSS", "SESSION_EXPIRED", "LEASE_LOST", "NOT_READ_ONLY", "NO_NODE"]
-        : ["LEASE_LOST"];
+      return isOneShot ? ["CONNECTION_LOSS", "SESSION_EXPIRED", "LEASE_LOST", "NOT_READ_ONLY"] : ["LEASE_LOST"];
+    case "full-buffer":
+      return isOneShot ? ["CONNECTION_LOSS"] : [];
+    case "restore":
+      return ["LEASE_LOST"];
     case "throttling":
       return isOneShot && !retries ? ["THROTTLED_OP"] : [];
     case "overload":
       return isOneShot ? ["THROTTLED_OP"] : [];
     case "denial":
-      // These servers have only one-shot watches, so an open watcher can be denied its next one, and then closes.
-      return kind === "write" && keepsWatches === true ? ["NO_AUTH", "CLOSED"] : ["NO_AUTH"];
+      return ["NO_AUTH"];
     case "abort":
       return ["ABORTED"];
     case "close":

@@ -1,7 +1,10 @@
 import type { Client } from "@quorate/core";
 import { ErrorCode, type Operation } from "@quorate/protocol";
-import { EmbeddedServer, type EmbeddedServerOptions } from "@quorate/testing";
-import type { Link, Request } from "./link.ts";
+import type { EmbeddedServer, EmbeddedServerOptions } from "@quorate/testing";
+import { MemoryTransport } from "../../../packages/testing/src/embedded/connection/memory-transport.ts";
+import { resolveServerOptions } from "../../../packages/testing/src/embedded/options.ts";
+import { ServerCore } from "../../../packages/testing/src/embedded/server-core.ts";
+import { isWrite, type Link, type Request } from "./link.ts";
 import { sleep } from "./virtual-time.ts";
 
 export interface FaultTarget {
@@ -12,18 +15,34 @@ export interface FaultTarget {
   readonly client: Client;
   /** Aborts the signal of every call. */
   readonly abort: () => void;
+  /** Aborts the pending calls, and makes each of them again as soon as it has rejected. */
+  readonly abortAndRetry: () => void;
+  /** Reports that a restore has undone acknowledged writes. */
+  readonly onRestored: () => void;
   readonly expireSession: () => void;
   /** Applies `action` to this request, and to all requests of the next `durationMs`. */
   readonly during: (durationMs: number, action: (request: Request) => void) => Promise<void>;
 }
 
 /** The errors that a fault allows follow from its effect: see contract.ts. */
-export type Effect = "disconnect" | "expiry" | "throttling" | "overload" | "denial" | "abort" | "close" | "read-only";
+export type Effect =
+  | "disconnect"
+  | "expiry"
+  | "throttling"
+  | "overload"
+  | "denial"
+  | "abort"
+  | "close"
+  | "read-only"
+  | "full-buffer"
+  | "restore";
 
 export interface Fault {
   readonly effect: Effect;
   /** Whether the client cannot reach the ensemble while the fault lasts. Holders keep their leases for that long. */
   readonly isPartition?: boolean;
+  /** Whether the server applies the request, and the client does not learn the result. */
+  readonly losesResponse?: boolean;
   /** Default: every request. */
   readonly appliesTo?: (operation: Operation) => boolean;
   /** Resolves when the fault is over. */
@@ -39,6 +58,7 @@ const withoutAcl = new Set(["sync", "removeWatches", "checkWatches", "getEphemer
 function losing(loss: "drop" | "dropResponse", effect: "disconnect" | "expiry"): Fault {
   return {
     effect,
+    losesResponse: loss === "dropResponse",
     async inject({ request, link, expireSession }) {
       request[loss]();
       // Earlier requests get their responses first.
@@ -53,6 +73,29 @@ function throttling(effect: Effect, durationMs: number): Fault {
   return { effect, inject: ({ during }) => during(durationMs, (request) => request.reject(ErrorCode.THROTTLED_OP)) };
 }
 
+/** The network goes silent, so only the client's own deadline can end its leases in time. */
+async function partition({ request, link, server }: FaultTarget, loss: "drop" | "dropResponse"): Promise<void> {
+  request[loss]();
+  link.route = undefined;
+  await sleep(longMs);
+  link.disconnect();
+  link.route = server.transport;
+}
+
+/** The caller gives up during a partition, and cannot know whether its write was applied. */
+function abandoning(loss: "drop" | "dropResponse"): Fault {
+  return {
+    effect: "expiry",
+    isPartition: true,
+    losesResponse: loss === "dropResponse",
+    appliesTo: isWrite,
+    inject(target) {
+      setTimeout(target.abort, 500);
+      return partition(target, loss);
+    },
+  };
+}
+
 export const faults = {
   "request-lost": losing("drop", "disconnect"),
   "response-lost": losing("dropResponse", "disconnect"),
@@ -62,6 +105,7 @@ export const faults = {
   "throttled-long": throttling("overload", longMs),
   "timeout-after": {
     effect: "disconnect",
+    losesResponse: true,
     inject: async ({ request }) => request.replaceResponse(ErrorCode.OPERATION_TIMEOUT),
   },
   "no-auth": {
@@ -71,35 +115,99 @@ export const faults = {
   },
   abort: { effect: "abort", inject: ({ abort }) => Promise.resolve().then(abort) },
   close: { effect: "close", inject: ({ client }) => Promise.resolve().then(() => client.close()) },
-  // The network goes silent, so only the client's own deadline can end its leases in time.
+  "abort-and-retry": {
+    effect: "abort",
+    appliesTo: isWrite,
+    inject: ({ abortAndRetry }) => Promise.resolve().then(abortAndRetry),
+  },
+  // The throttling ends during the long backoff of the abandoned call, so the caller's retry reaches the server first.
+  "throttled-and-retry": {
+    effect: "overload",
+    appliesTo: isWrite,
+    inject(target) {
+      setTimeout(target.abortAndRetry, 1_250);
+      return throttling("overload", 1_800).inject(target);
+    },
+  },
+  // The client fails over to a follower that has not applied its write yet, and soon fails over again.
+  "applied-late": {
+    effect: "disconnect",
+    losesResponse: true,
+    appliesTo: isWrite,
+    async inject({ request, link }) {
+      request.applyLate();
+      await sleep(1);
+      link.disconnect();
+      await sleep(150);
+      link.late = undefined;
+      link.disconnect();
+    },
+  },
+  "buffer-full": {
+    effect: "full-buffer",
+    async inject({ link }) {
+      link.fill();
+      await sleep(1_000);
+      link.drain();
+    },
+  },
+  // The client misses changes, its setWatches is throttled, and it is disconnected again before it has retried that.
+  "watches-throttled": {
+    effect: "disconnect",
+    appliesTo: (operation) => "watch" in operation && operation.watch,
+    async inject({ link, server, client }) {
+      await sleep(1);
+      link.route = undefined;
+      link.disconnect();
+      await sleep(300);
+      link.route = server.transport;
+      link.throttlesWatches = true;
+      // The response advances the session's last zxid.
+      await client.exists("/").catch(() => {});
+      await sleep(100);
+      link.throttlesWatches = false;
+      link.disconnect();
+    },
+  },
+  // The backup is from before this request, and both sessions survive the restore.
+  restore: {
+    effect: "restore",
+    appliesTo: isWrite,
+    async inject({ server, onRestored }) {
+      const backup = server.snapshot();
+      await sleep(100);
+      server.dropConnections();
+      server.load(backup);
+      onRestored();
+    },
+  },
   partition: {
     effect: "expiry",
     isPartition: true,
-    async inject({ request, link, server }) {
-      request.dropResponse();
-      link.route = undefined;
-      await sleep(longMs);
-      link.disconnect();
-      link.route = server.transport;
-    },
+    losesResponse: true,
+    inject: (target) => partition(target, "dropResponse"),
   },
+  "abandoned-before": abandoning("drop"),
+  "abandoned-after": abandoning("dropResponse"),
   // The client reaches only a member without a quorum, while the ensemble expires its session.
   "read-only": {
     effect: "read-only",
     isPartition: true,
+    losesResponse: true,
     async inject({ request, link, server, serverOptions }) {
       request.dropResponse();
       await sleep(1);
-      await using member = await EmbeddedServer.start(serverOptions);
-      const { zxid, znodes } = server.snapshot();
-      // The member keeps the ephemeral znodes, although it does not have their sessions.
-      member.load({ zxid, znodes: znodes.map((znode) => ({ ...znode, lifetime: { kind: "persistent" } })) });
-      member.readOnly(true);
-      link.route = member.transport;
+      // EmbeddedServer cannot take over the sessions of another server.
+      const member = new ServerCore(resolveServerOptions(serverOptions));
+      for (const id of server.leaks().sessions) member.state.sessions.adopt({ ...link.session, id });
+      member.state.load(server.snapshot());
+      member.setReadOnly(true);
+      link.route = new MemoryTransport((stream) => member.accept(stream));
       link.disconnect();
       await sleep(longMs);
       link.route = server.transport;
       link.disconnect();
+      member.stop();
     },
   },
 } satisfies Record<string, Fault>;

@@ -1,5 +1,6 @@
 import type { ByteStream, StreamEvents, StreamTarget, Transport } from "@quorate/core";
 import {
+  ConnectResponse,
   ErrorCode,
   errorName,
   FrameDecoder,
@@ -13,6 +14,7 @@ import {
   writeRequest,
   Xid,
 } from "@quorate/protocol";
+import { currentTurn } from "./virtual-time.ts";
 
 /** A request of the client under test. Unless a fault calls one of the methods, the server receives and answers it. */
 export interface Request {
@@ -21,18 +23,41 @@ export interface Request {
   drop(): void;
   /** The client receives neither the response nor anything else on this connection. */
   dropResponse(): void;
+  /**
+   * Like `drop()`, but the server applies the request before the session's next write or sync. That is how a write looks
+   * from a follower that lags.
+   */
+  applyLate(): void;
   /** The server does not apply the request, and responds with this error. */
   reject(code: number): void;
   /** The server applies the request, and responds with this error. */
   replaceResponse(code: number): void;
 }
 
+/** More than the client buffers for a server that is not reading. */
+const fullBufferBytes = 2 ** 27;
+
+/** No scenario attempts this many requests in one turn of the event loop, unless a retry does not yield. */
+const maxAttemptsPerTurn = 1_000;
+
+/** Takes the place of a rejected request, so that the error arrives in order. */
+const harmlessRead: Operation = { op: "exists", path: "/", watch: false };
+
+/** No request of the client has this xid. */
+const lateXid = 2 ** 31 - 1;
+
 /** The network between the client under test and the server. It shows each request to `onRequest`. */
 export class Link implements Transport {
   /** The server that new connections reach. If undefined, they are refused. */
   route: Transport | undefined;
   /** The session of the latest handshake. */
-  sessionId = 0n;
+  session = { id: 0n, password: Buffer.alloc(0), timeoutMs: 0 };
+  /** Whether the server rejects `setWatches` with THROTTLED_OP. */
+  throttlesWatches = false;
+  /** The request of `applyLate()`. */
+  late: { readonly sessionId: bigint; readonly operation: Operation } | undefined;
+  /** Whether the client has retried a request endlessly, without yielding to the event loop. */
+  hasBlockedEventLoop = false;
   onRequest: (request: Request) => void = () => {};
   readonly log: (format: () => string) => void;
   readonly connections = new Set<Connection>();
@@ -52,19 +77,30 @@ export class Link implements Transport {
     return { queuedBytes: 0, write: () => {}, destroy: () => clearTimeout(timer) };
   }
 
+  /** Fills the send buffer of each connection, after the requests that are being written. */
+  fill(): void {
+    for (const connection of this.connections) connection.fill();
+  }
+
+  drain(): void {
+    for (const connection of this.connections) connection.drain();
+  }
+
   disconnect(): void {
     for (const connection of this.connections) connection.close(new Error("read ECONNRESET"));
   }
 }
 
 class Connection implements ByteStream {
-  readonly queuedBytes = 0;
   readonly #link: Link;
   readonly #events: StreamEvents;
   readonly #stream: ByteStream;
   readonly #requests = new FrameDecoder();
   /** By xid. A function that returns undefined drops the response. */
   readonly #rewrites = new Map<number, (response: Buffer) => Uint8Array | undefined>();
+  /** The writes that wait in the send buffer, while it is full. */
+  #buffered: Uint8Array[] | undefined;
+  #attempts = { turn: 0, count: 0 };
   #hasSentHandshake = false;
   #isWord = false;
   #hasSession = false;
@@ -83,7 +119,25 @@ class Connection implements ByteStream {
     link.connections.add(this);
   }
 
+  /** The client reads this at each attempt to send a request. No timer could end an endless loop, so this ends it. */
+  get queuedBytes(): number {
+    if (this.#attempts.turn !== currentTurn()) this.#attempts = { turn: currentTurn(), count: 0 };
+    if (++this.#attempts.count > maxAttemptsPerTurn) this.#link.hasBlockedEventLoop = true;
+    return this.#buffered === undefined || this.#link.hasBlockedEventLoop ? 0 : fullBufferBytes;
+  }
+
+  fill(): void {
+    this.#buffered ??= [];
+  }
+
+  drain(): void {
+    const buffered = this.#buffered ?? [];
+    this.#buffered = undefined;
+    for (const bytes of buffered) this.write(bytes);
+  }
+
   write(bytes: Uint8Array): void {
+    if (this.#buffered !== undefined) return void this.#buffered.push(bytes);
     // A client on a read-only server searches for another one with a four-letter word, which has no frames.
     this.#isWord ||= !this.#hasSentHandshake && bytes.length === 4;
     if (this.#isWord) return this.#stream.write(bytes);
@@ -111,8 +165,10 @@ class Connection implements ByteStream {
     this.#hasSentHandshake = true;
     const xid = frame.readInt32BE(0);
     const op = operationName(frame.readInt32BE(4));
+    if (!isHandshake && xid === Xid.setWatches) return this.#interceptWatches(sent);
     if (isHandshake || xid < 0 || op === undefined || op === "closeSession") return sent;
     const operation = { op, ...operations[op].request.read(new Reader(frame.subarray(8))) } as Operation;
+    if (isWrite(operation) || op === "sync") this.#sendLate();
     this.#link.log(() => `-> ${xid} ${describeOperation(operation)}`);
     const rewrite = (change: (response: Buffer) => Uint8Array | undefined): void =>
       void this.#rewrites.set(xid, change);
@@ -121,12 +177,13 @@ class Connection implements ByteStream {
       drop: () => {
         this.#isSending = false;
       },
+      applyLate: () => {
+        this.#isSending = false;
+        this.#link.late = { sessionId: this.#link.session.id, operation };
+      },
       dropResponse: () => rewrite(() => undefined),
       reject: (code) => {
-        // A harmless read takes the place of the request, so that the error arrives in order.
-        const writer = new Writer();
-        writeRequest(writer, xid, { op: "exists", path: "/", watch: false });
-        sent = writer.take();
+        sent = encode(xid, harmlessRead);
         rewrite((response) => errorResponse(response, operation, code));
       },
       replaceResponse: (code) => rewrite((response) => errorResponse(response, operation, code)),
@@ -134,8 +191,25 @@ class Connection implements ByteStream {
     return sent;
   }
 
+  #sendLate(): void {
+    const { late, session, log } = this.#link;
+    if (late?.sessionId !== session.id || !this.#isSending) return;
+    this.#link.late = undefined;
+    log(() => `the server applies ${describeOperation(late.operation)}`);
+    this.#stream.write(encode(lateXid, late.operation));
+  }
+
+  #interceptWatches(request: Buffer): Uint8Array {
+    const { throttlesWatches, log } = this.#link;
+    log(() => `-> setWatches${throttlesWatches ? " (throttled)" : ""}`);
+    this.#rewrites.delete(Xid.setWatches);
+    if (!throttlesWatches) return request;
+    this.#rewrites.set(Xid.setWatches, (response) => errorHeader(response, ErrorCode.THROTTLED_OP));
+    return encode(Xid.setWatches, harmlessRead);
+  }
+
   #receive(frame: Buffer): void {
-    if (!this.#isReceiving) return;
+    if (!this.#isReceiving || (this.#hasSession && frame.readInt32BE(0) === lateXid)) return;
     const rewrite = this.#hasSession ? this.#rewrites.get(frame.readInt32BE(0)) : undefined;
     const response = rewrite === undefined ? frame : rewrite(frame);
     if (response === undefined) {
@@ -145,9 +219,9 @@ class Connection implements ByteStream {
     }
     const bytes = framed(response);
     if (!this.#hasSession) {
-      const sessionId = frame.readBigInt64BE(8);
+      const { sessionId, passwd, timeOut } = ConnectResponse.read(new Reader(frame));
       this.#hasSession = true;
-      this.#link.sessionId = sessionId;
+      this.#link.session = { id: sessionId, password: Buffer.from(passwd ?? []), timeoutMs: timeOut };
       this.#link.log(() => `connected to session 0x${sessionId.toString(16)}`);
     } else if (frame.readInt32BE(0) >= Xid.notification) this.#link.log(() => describeResponse(bytes));
     this.#events.data(bytes);
@@ -164,12 +238,20 @@ function framed(frame: Uint8Array): Buffer {
 /** A response starts with its xid, a zxid and an error code. */
 const headerBytes = 16;
 
-function errorResponse(response: Buffer, operation: Operation, code: number): Uint8Array {
+function encode(xid: number, operation: Operation): Buffer {
+  const writer = new Writer();
+  writeRequest(writer, xid, operation);
+  return writer.take();
+}
+
+function errorHeader(response: Buffer, code: number): Buffer {
   const header = Buffer.from(response.subarray(0, headerBytes));
-  if (code !== ErrorCode.NO_AUTH || !("operations" in operation)) {
-    header.writeInt32BE(code, 12);
-    return header;
-  }
+  header.writeInt32BE(code, 12);
+  return header;
+}
+
+function errorResponse(response: Buffer, operation: Operation, code: number): Uint8Array {
+  if (code !== ErrorCode.NO_AUTH || !("operations" in operation)) return errorHeader(response, code);
   // The server checks permissions for each operation, and so reports them in the results.
   const results = operation.operations.map((_, index) => ({
     op: "error" as const,
@@ -177,7 +259,12 @@ function errorResponse(response: Buffer, operation: Operation, code: number): Ui
   }));
   const writer = new Writer();
   MultiResults.write(writer, results);
-  return Buffer.concat([header, writer.take()]);
+  return Buffer.concat([response.subarray(0, headerBytes), writer.take()]);
+}
+
+/** A recipe recovers from a lost read in the same way everywhere, but from a lost write by inspecting znodes. */
+export function isWrite({ op }: Operation): boolean {
+  return /^(create|delete|setData|multi$)/.test(op);
 }
 
 export function describeOperation(operation: { readonly op: string }): string {

@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import {
   type Acl,
+  type Client,
   type ConnectOptions,
   connect,
   creatorAcl,
@@ -12,18 +13,25 @@ import {
 import type { Operation } from "@quorate/protocol";
 import { EmbeddedServer } from "@quorate/testing";
 import { vi } from "vitest";
-import { type Fault, type FaultName, faults } from "./faults.ts";
+import { type Fault, type FaultName, type FaultTarget, faults } from "./faults.ts";
 import { describeOperation, Link, type Request } from "./link.ts";
+import { Neighbour } from "./neighbour.ts";
 import type { Scenario } from "./scenario.ts";
 import { describeError, Stage, sourceOf } from "./stage.ts";
 import { type VariantName, variants } from "./variants.ts";
 import { inVirtualTime, type Program, poll, sleep } from "./virtual-time.ts";
 
+export interface Injection {
+  readonly name: FaultName;
+  /** The number of the request at which the fault starts, from 1. */
+  readonly at: number;
+}
+
 export interface Case {
   readonly scenario: Scenario;
   readonly variant: VariantName;
-  /** The fault, and the number of the request at which it starts, from 1. Default: no fault. */
-  readonly fault?: { readonly name: FaultName; readonly at: number };
+  /** Default: no fault. */
+  readonly injections?: readonly Injection[];
   /** Runs the synchronous part of each call of the client under test. */
   readonly invoke?: <T>(call: () => T) => T;
 }
@@ -53,6 +61,10 @@ export async function runCase(spec: Case): Promise<CaseResult> {
   return { requests: run.requests, violations: run.violations, timeline: () => run.timeline() };
 }
 
+function mzxidAt(server: EmbeddedServer, path: string): string | undefined {
+  return server.snapshot().znodes.find((znode) => znode.path === path)?.mzxid;
+}
+
 class Run implements Program {
   readonly requests: Operation[] = [];
   readonly violations: string[] = [];
@@ -66,6 +78,9 @@ class Run implements Program {
   #isStopped = false;
   #lastRequestAt = 0;
   #hasLoggedError = false;
+  readonly #warnings: string[] = [];
+  /** The last zxids of the znodes that must stay as they are, by their paths with the chroot. */
+  readonly #intact = new Map<string, string | undefined>();
 
   constructor(spec: Case) {
     this.#case = spec;
@@ -85,7 +100,7 @@ class Run implements Program {
   }
 
   async play(): Promise<void> {
-    const { scenario, fault, invoke = (call) => call() } = this.#case;
+    const { scenario, injections = [], invoke = (call) => call() } = this.#case;
     const variant = variants[this.#case.variant];
     const serverOptions = { listen: false, tickTimeMs: 2_000, ...variant.server };
     const server = await EmbeddedServer.start(serverOptions);
@@ -112,6 +127,11 @@ class Run implements Program {
     });
     if (isLate) setTimeout(() => (link.route = server.transport), 500);
 
+    const { chroot = "" } = variant;
+    const leaves = (path: string): void => {
+      if (!this.#intact.has(chroot + path)) this.#intact.set(chroot + path, mzxidAt(server, chroot + path));
+    };
+    const neighbour = new Neighbour(other, acl, scenario.keeps, leaves);
     const stage = new Stage({
       client,
       other,
@@ -123,58 +143,95 @@ class Run implements Program {
       log: this.#log,
       violations: this.violations,
       hasLoggedError: () => this.#hasLoggedError,
+      leaves,
     });
     this.#stage = stage;
     const expireSession = (): void => {
       stage.forgetHolders();
-      if (server.leaks().sessions.includes(link.sessionId)) server.expireSession(link.sessionId);
+      if (server.leaks().sessions.includes(link.session.id)) server.expireSession(link.session.id);
     };
     let isFirstRound = true;
-    let lasting: ((request: Request) => void) | undefined;
+    let isClosing = false;
+    let revivesClosed = false;
+    const lasting = new Set<(request: Request) => void>();
+    const target: Omit<FaultTarget, "request" | "during"> = {
+      link,
+      server,
+      serverOptions,
+      client,
+      expireSession,
+      abort: () => stage.abort(),
+      abortAndRetry: () => stage.abortAndRetry(),
+      onRestored: () => {
+        revivesClosed = isClosing;
+        this.#intact.clear();
+        stage.restored();
+      },
+    };
     link.onRequest = (request) => {
+      const { operation } = request;
       this.#lastRequestAt = performance.now();
-      if (variant.hasIdentities === true) this.#checkAcl(request.operation, acl);
-      lasting?.(request);
-      if (!isFirstRound || this.requests.push(request.operation) !== fault?.at) return;
-      this.#log(() => `FAULT ${fault.name}`);
-      const injected: Fault = faults[fault.name];
+      if (variant.hasIdentities === true) this.#checkAcl(operation, acl);
+      for (const action of lasting) action(request);
+      if (!isFirstRound) return;
+      if ("path" in operation) neighbour.observe(operation, operation.path.slice(chroot.length));
+      const number = this.requests.push(operation);
+      const name = injections.find(({ at }) => at === number)?.name;
+      if (name === undefined) return;
+      this.#log(() => `FAULT ${name}`);
+      const fault: Fault = faults[name];
       const during = async (durationMs: number, action: (request: Request) => void): Promise<void> => {
         action(request);
-        lasting = action;
+        lasting.add(action);
         await sleep(durationMs);
-        lasting = undefined;
+        lasting.delete(action);
       };
-      const abort = (): void => stage.abort();
-      const over = injected.inject({ request, link, server, serverOptions, client, abort, expireSession, during });
-      stage.injected = { fault: injected, over };
+      stage.addFault(fault, fault.inject({ ...target, request, during }));
+      // A restore would undo the other client's writes too.
+      if (fault.effect !== "restore") neighbour.start();
     };
 
-    const mayKeep = (): boolean => fault?.name === "no-auth" && this.#hasLoggedError;
+    const isDenied = injections.some(({ name }) => name === "no-auth");
+    const mayKeep = (): boolean => isDenied && this.#hasLoggedError;
     const round = scenario.start(stage.scene);
     // A znode whose delete was denied may block the rest of the round.
     const giveUp = setTimeout(() => mayKeep() && stage.abort(), 20_000);
-    await stage.play(() => round(1));
+    await stage.play(
+      () => round(1),
+      () => {
+        isClosing = true;
+        neighbour.compete();
+      },
+    );
     clearTimeout(giveUp);
     // Background cleanup belongs to the round.
     await sleep(10);
+    await stage.faultsOver();
+    // Longer than a reconnect and the backoff of a loop that still runs.
+    if (scenario.keeps !== undefined || stage.has("restore")) await sleep(5_000);
     isFirstRound = false;
-    await stage.injected?.over;
-    const effect = stage.injected?.fault.effect;
+    await stage.faultsOver();
+    if (link.hasBlockedEventLoop) this.violations.unshift("a retry does not yield to the event loop");
+    this.#checkIntact(server);
+    await neighbour.close();
+    await this.#deleteUnproven(server, other, injections);
+    const isClosed = stage.has("close");
     await this.#awaitClean(server, {
       ephemeral: mayKeep,
-      persistent: () => effect === "close" || mayKeep(),
+      persistent: () => isClosed || revivesClosed || mayKeep(),
     });
+    const revival = this.#warnings.find((message) => message.includes("has revived"));
+    if (revival !== undefined && !stage.has("restore")) this.violations.push(`without a restore: ${revival}`);
     if (this.violations.length > 0) return;
 
-    if (effect !== "close") {
+    if (!isClosed) {
       if (server.leaks().ephemerals.length > 0) {
         expireSession();
         await sleep(100);
       }
       await client.whenConnected();
-      if (effect === "read-only") await poll(() => client.state === "connected" && !client.readOnly);
+      if (stage.has("read-only")) await poll(() => client.state === "connected" && !client.readOnly);
       this.#log(() => "ROUND 2");
-      stage.injected = undefined;
       await stage.play(() => round(2));
       await this.#awaitClean(server, { ephemeral: () => false, persistent: mayKeep });
       await sleep(2_000);
@@ -185,14 +242,14 @@ class Run implements Program {
     await client.close();
     await other.close();
     await server.close();
-    // A queue removes its unused marker after 200 ms, on a timer that does not keep the process alive.
-    await sleep(effect === "close" ? 201 : 1);
+    await sleep(1 + (isClosed ? (scenario.lingersMs ?? 0) : 0));
     if (vi.getTimerCount() > 0) this.violations.push(`${vi.getTimerCount()} timers remain after close()`);
   }
 
   #logger(): Logger {
     const at = (level: string) => (message: string) => {
       this.#hasLoggedError ||= level === "error";
+      if (level !== "info") this.#warnings.push(message);
       this.#log(() => `${level}: ${message}`);
     };
     return { debug: () => {}, info: at("info"), warn: at("warn"), error: at("error") };
@@ -202,6 +259,31 @@ class Run implements Program {
     if ("operations" in operation) for (const part of operation.operations as Operation[]) this.#checkAcl(part, acl);
     if ("acl" in operation && !isDeepStrictEqual(operation.acl, acl)) {
       this.violations.push(`${describeOperation(operation)} does not have the recipe's ACL`);
+    }
+  }
+
+  /**
+   * A client cannot prove that it created a persistent znode if the response was lost. It then leaves the znode and logs
+   * its path, and an operator deletes it.
+   */
+  async #deleteUnproven(server: EmbeddedServer, operator: Client, injections: readonly Injection[]): Promise<void> {
+    const { chroot = "" } = variants[this.#case.variant];
+    for (const { name, at } of injections) {
+      const request = this.requests[at - 1];
+      if ((faults[name] as Fault).losesResponse !== true || request === undefined || !("path" in request)) continue;
+      const stored = server.snapshot().znodes.find(({ path }) => path === request.path);
+      if (stored === undefined || stored.lifetime.kind === "ephemeral") continue;
+      // Another process takes a container over with a plain write, which looks like the lost one.
+      const isAmbiguous = request.op === "setData" && stored.lifetime.kind === "container";
+      if (!request.op.startsWith("create") && !isAmbiguous) continue;
+      const path = stored.path.slice(chroot.length);
+      if (this.#warnings.some((message) => message.startsWith(`left ${path} in place`))) await operator.delete(path);
+    }
+  }
+
+  #checkIntact(server: EmbeddedServer): void {
+    for (const [path, mzxid] of this.#intact) {
+      if (mzxid === undefined || mzxidAt(server, path) !== mzxid) this.violations.push(`not intact: ${path}`);
     }
   }
 

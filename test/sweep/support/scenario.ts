@@ -1,19 +1,30 @@
 import type { Acl, Client, Lease } from "@quorate/core";
-import type { VariantName } from "./variants.ts";
+import type { Effect, FaultName } from "./faults.ts";
+import type { Variant, VariantName } from "./variants.ts";
 
 export interface Scenario {
   /** Unique, and without a slash. */
   readonly name: string;
   /** The variants whose servers do not support the recipe. */
   readonly unsupported?: readonly VariantName[];
+  /** The faults that apply to the scenario. Default: all. */
+  readonly suffers?: (fault: FaultName) => boolean;
   /** Whether the scenario passes `acl` to its recipes. With two identities, the clients then use `creatorAcl`. */
   readonly hasAcl?: boolean;
   /** Whether the client under test holds a lease while the other client waits for it, so that a partition matters. */
   readonly holdsLeases?: boolean;
   /** Whether its writes find out what became of a lost request, and so resolve if the session survives. */
   readonly recoversWrites?: boolean;
+  /** The code with which its writes may reject in addition to those of contract.ts, if any. */
+  readonly allows?: (effect: Effect, variant: Variant) => string | undefined;
   /** Persistent znodes that must be gone at the end, unless the client was closed. */
   readonly deletes?: RegExp;
+  /** The znodes that the client under test keeps. The other client competes for their paths: see neighbour.ts. */
+  readonly keeps?: RegExp;
+  /** Whether the round's expectations hold after a restore, because the recipe writes its znode again. */
+  readonly survivesRestore?: boolean;
+  /** How long a timer that does not keep the process alive may outlast `client.close()`. Default: 0. */
+  readonly lingersMs?: number;
   /**
    * Creates the recipes, and returns a round of calls. Round 1 suffers the fault, and stops at the first error that the
    * contract allows. Round 2 uses the same objects and whatever round 1 has stored, and must succeed.
@@ -57,6 +68,8 @@ export interface Scene {
   readonly releases: (lease: Lease) => Promise<void>;
   /** Starts a task of the other client. The end of the round aborts its signal and waits for it. */
   readonly meanwhile: (task: Call<Promise<unknown>>) => void;
+  /** Checks after the fault that the znode at this path has not been changed or deleted since now. */
+  readonly leaves: (path: string) => void;
   /** Runs `cleanup` at the end of the round. */
   readonly defer: (cleanup: () => Promise<unknown>) => void;
 }

@@ -1,13 +1,17 @@
 import type { Acl, Client, Session } from "@quorate/core";
+import { onAbort } from "@quorate/core/internal";
 import type { EmbeddedServer } from "@quorate/testing";
 import { allowedCodes, type CallKind } from "./contract.ts";
-import type { Fault } from "./faults.ts";
+import type { Effect, Fault } from "./faults.ts";
 import type { Call, Held, Scenario, Scene } from "./scenario.ts";
 import type { Variant } from "./variants.ts";
 import { poll, sleep } from "./virtual-time.ts";
 
 /** Ends a round early, after an error that the contract allows. */
 class Interrupted extends Error {}
+
+/** A cleanup that starts this long before a partition ends must resolve during the partition. */
+const maxCleanupMs = 5_000;
 
 export interface StageOptions {
   readonly client: Client;
@@ -21,16 +25,22 @@ export interface StageOptions {
   /** Runs the synchronous part of each call of the client under test. */
   readonly invoke: <T>(call: () => T) => T;
   readonly hasLoggedError: () => boolean;
+  readonly leaves: Scene["leaves"];
 }
 
 /** Runs the rounds of a scenario, and checks each call against the contract. */
 export class Stage {
-  /** The fault that has been injected in this round. */
-  injected: { readonly fault: Fault; readonly over: Promise<void> } | undefined;
+  /** The faults that have been injected in this round. */
+  #injected: { readonly fault: Fault; readonly over: Promise<void> }[] = [];
+  #partitionEndedAt = 0;
   readonly pending = new Set<object>();
   readonly scene: Scene;
   readonly #options: StageOptions;
   #caller = new AbortController();
+  /** The calls that the caller would retry. */
+  readonly #retriable = new Set<AbortController>();
+  /** Whether a restore has undone writes of this round, so that the scenario's expectations no longer hold. */
+  #isUndone = false;
   #ending = new AbortController();
   #tasks: Promise<unknown>[] = [];
   #cleanups: (() => Promise<unknown>)[] = [];
@@ -68,7 +78,7 @@ export class Stage {
       work: async () => {
         // Long enough for a lease to start watching its znode.
         await sleep(200);
-        if (this.injected?.fault.isPartition === true) await this.injected.over;
+        if (this.#injected.some(({ fault }) => fault.isPartition === true)) await this.faultsOver();
       },
       releases: async (lease) => {
         const wasHeld = isHeld(lease);
@@ -83,12 +93,40 @@ export class Stage {
           }),
         );
       },
+      leaves: options.leaves,
       defer: (cleanup) => void this.#cleanups.push(cleanup),
     };
   }
 
+  /** @param over resolves when the fault is over */
+  addFault(fault: Fault, over: Promise<void>): void {
+    this.#injected.push({ fault, over });
+    if (fault.isPartition === true) void over.then(() => (this.#partitionEndedAt = performance.now()));
+  }
+
   abort(): void {
     this.#caller.abort();
+  }
+
+  abortAndRetry(): void {
+    for (const attempt of this.#retriable) attempt.abort();
+  }
+
+  /** After a restore, most rounds only have to settle. They may be waiting for a write that it has undone. */
+  restored(): void {
+    if (this.#options.scenario.survivesRestore === true) return;
+    this.#isUndone = true;
+    const caller = this.#caller;
+    setTimeout(() => caller.abort(), 2_000);
+  }
+
+  has(effect: Effect): boolean {
+    return this.#injected.some(({ fault }) => fault.effect === effect);
+  }
+
+  /** Also waits for a fault that starts in the meantime. */
+  async faultsOver(): Promise<void> {
+    for (const { over } of this.#injected) await over;
   }
 
   /** No client can know in time that an operator has expired its session, so its leases may overlap later ones. */
@@ -99,13 +137,16 @@ export class Stage {
   }
 
   /** Runs a round, ends its loops and tasks, and closes what it has opened. */
-  async play(round: () => Promise<unknown>): Promise<void> {
+  async play(round: () => Promise<unknown>, onClosing?: () => void): Promise<void> {
     this.#caller = new AbortController();
     this.#ending = new AbortController();
     this.#hasLoopEnded = false;
+    this.#isUndone = false;
+    this.#injected = [];
     await round().catch((error: unknown) => this.#report(error));
     this.#ending.abort();
-    this.#caller.abort();
+    this.abort();
+    onClosing?.();
     for (const cleanup of this.#cleanups.splice(0).toReversed()) {
       await cleanup().catch((error: unknown) => this.#report(error));
     }
@@ -113,7 +154,7 @@ export class Stage {
   }
 
   #report(error: unknown): void {
-    if (!(error instanceof Interrupted)) this.#options.violations.push(describeError(error));
+    if (!(error instanceof Interrupted || this.#isUndone)) this.#options.violations.push(describeError(error));
   }
 
   #supervise(task: Promise<unknown>): void {
@@ -129,32 +170,45 @@ export class Stage {
     }
   }
 
-  async #call<T>(kind: CallKind, call: Call<Promise<T>>, source: object = call): Promise<T> {
+  /** @param isLoop whether only the end of the round ends the call */
+  async #call<T>(kind: CallKind, call: Call<Promise<T>>, source: object = call, isLoop = false): Promise<T> {
     const { log, invoke, variant, scenario, violations } = this.#options;
-    const { signal } = this.#caller;
+    const caller = this.#caller.signal;
+    const attempt = new AbortController();
+    const isRetriable = kind !== "cleanup" && !isLoop;
+    if (isRetriable) this.#retriable.add(attempt);
+    if (isRetriable) onAbort(caller, () => attempt.abort());
+    if (caller.aborted) attempt.abort();
+    const { signal } = isRetriable ? attempt : this.#caller;
+    const startedAt = performance.now();
     log(() => `call ${sourceOf(source)}`);
     try {
       const result = await this.#track(
         source,
         invoke(() => call({ signal })),
       );
+      this.#retriable.delete(attempt);
       log(() => `resolved ${sourceOf(source)}`);
+      if (kind === "cleanup" && this.#partitionEndedAt - startedAt > maxCleanupMs) {
+        violations.push(`${sourceOf(source)} waits for a quorum`);
+      }
       return result;
     } catch (error) {
       if (error instanceof Interrupted) throw error;
       const description = `${sourceOf(source)} rejects with ${describeError(error)}`;
       log(() => description);
-      const allowed =
-        this.injected === undefined ? [] : allowedCodes(kind, this.injected.fault.effect, variant, scenario);
+      const allowed = this.#injected.flatMap(({ fault }) => allowedCodes(kind, fault.effect, variant, scenario));
       const isAborted = kind !== "cleanup" && signal.aborted && codeOf(error) === "ABORTED";
-      if (!isAborted && !allowed.includes(codeOf(error))) violations.push(description);
+      if (!isAborted && !allowed.includes(codeOf(error)) && !this.#isUndone) violations.push(description);
+      const mayRetry = kind !== "write" || (error as { readonly outcome?: string }).outcome !== "unknown";
+      if (isAborted && !caller.aborted && mayRetry) return this.#call(kind, call, source);
       throw new Interrupted(description, { cause: error });
     }
   }
 
   async #read<T>(call: Call<Promise<T>>, check: (result: T) => unknown): Promise<T> {
     const result = await this.#call("read", call);
-    if (this.injected?.fault.effect === "denial" && isUnreadable(result)) throw new Interrupted();
+    if (this.has("denial") && isUnreadable(result)) throw new Interrupted();
     await check(result);
     return result;
   }
@@ -162,12 +216,12 @@ export class Stage {
   async #write<T>(call: Call<Promise<T>>, applied: (() => Promise<boolean | number>) | undefined): Promise<T> {
     const check = async (outcome: string, expected: readonly number[]): Promise<void> => {
       const times = applied === undefined ? undefined : Number(await applied());
-      if (times === undefined || expected.includes(times)) return;
+      if (times === undefined || expected.includes(times) || this.#isUndone) return;
       this.#options.violations.push(`${sourceOf(call)} ${outcome}, but the server applied it ${times} times`);
     };
     const result = await this.#call("write", call).catch(async (error: Interrupted) => {
       // A write that continues in the background shows only after the fault.
-      await this.injected?.over;
+      await this.faultsOver();
       await sleep(3_000);
       const { outcome } = error.cause as { readonly outcome?: string };
       await check(`rejects with ${codeOf(error.cause)} and outcome ${outcome}`, outcome === "unknown" ? [0, 1] : [0]);
@@ -179,8 +233,8 @@ export class Stage {
 
   #loop(source: object, call: Call<Promise<unknown>>): void {
     const { signal } = this.#caller;
-    const running = this.#call("waiting", call, source).then(() => {
-      if (signal.aborted || this.injected?.fault.effect === "close") return;
+    const running = this.#call("waiting", call, source, true).then(() => {
+      if (signal.aborted || this.has("close")) return;
       this.#options.violations.push(`${sourceOf(source)} ends without an abort, a close or an error`);
     });
     this.#supervise(
@@ -192,8 +246,7 @@ export class Stage {
 
   async #until(condition: () => boolean | Promise<boolean>): Promise<void> {
     const hasConverged = await poll(() => {
-      const isClosed = this.injected?.fault.effect === "close";
-      if (this.#hasLoopEnded || this.#caller.signal.aborted || isClosed) throw new Interrupted();
+      if (this.#hasLoopEnded || this.#caller.signal.aborted || this.has("close")) throw new Interrupted();
       return condition();
     });
     if (hasConverged) return;
@@ -202,7 +255,7 @@ export class Stage {
 
   #occupy(resource: string, lease: Held, share: number): void {
     // An acquire can still resolve from a response that was sent before the expiry.
-    if (this.#expired?.signal.aborted === false) return;
+    if (this.#expired?.signal.aborted === false || this.#isUndone) return;
     this.#holders = [...this.#holders, { resource, lease, share }].filter((holder) => isHeld(holder.lease));
     const total = this.#holders.reduce((sum, holder) => sum + (holder.resource === resource ? holder.share : 0), 0);
     if (total > 1) this.#options.violations.push(`too many holders of ${resource}`);
@@ -210,7 +263,7 @@ export class Stage {
 
   #checkDeleted(fencingToken: bigint): void {
     const { server, client, violations, hasLoggedError } = this.#options;
-    if (client.state !== "connected" || (this.injected?.fault.effect === "denial" && hasLoggedError())) return;
+    if (client.state !== "connected" || this.#isUndone || (this.has("denial") && hasLoggedError())) return;
     const { id } = client.session;
     for (const { path, czxid, lifetime } of server.snapshot().znodes) {
       if (lifetime.kind === "ephemeral" && BigInt(lifetime.sessionId) === id && BigInt(czxid) === fencingToken) {

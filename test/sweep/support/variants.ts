@@ -1,7 +1,8 @@
 import type { ConnectOptions } from "@quorate/core";
 import type { Operation } from "@quorate/protocol";
 import type { EmbeddedServerOptions } from "@quorate/testing";
-import { type FaultName, faults } from "./faults.ts";
+import { type Fault, type FaultName, faults } from "./faults.ts";
+import { isWrite } from "./link.ts";
 
 /** Options of the client under test or of the server, with which every scenario runs. */
 export interface Variant {
@@ -21,26 +22,33 @@ export interface Variant {
 
 export const allFaults = Object.keys(faults) as FaultName[];
 
-/** A recipe recovers from a lost read in the same way on all servers, but from a lost write by inspecting znodes. */
-const writes = ({ op }: Operation): boolean => /^(create|delete|setData|multi$)/.test(op);
+/** The request of `holdUnderFault()`. */
+const isHolding = (operation: Operation): boolean => operation.op === "exists" && operation.path === "/";
 
 const table = {
-  default: { faults: allFaults.filter((name) => name !== "read-only" && name !== "partition") },
+  default: { faults: allFaults.filter((name) => (faults[name] as Fault).isPartition !== true) },
   "no-wait": {
     client: { waitForSession: false },
     faults: ["expired-after", "abort", "close"],
     requests: (_, index) => index === 0,
   },
   "no-retry": { client: { retry: false }, faults: ["throttled-briefly"] },
-  "read-only": { client: { readOnly: true }, faults: ["read-only"], requests: writes },
-  chroot: { chroot: "/chroot", faults: ["response-lost"], requests: writes },
-  identities: { hasIdentities: true, faults: ["expired-after"], requests: writes },
-  "3.4": { server: { version: "3.4.13" }, keepsWatches: true, faults: ["response-lost"], requests: writes },
+  "read-only": { client: { readOnly: true }, faults: ["read-only"], requests: isWrite },
+  // Before 3.7, a read-only member resumes a session that the ensemble is about to expire.
+  "read-only-3.6": {
+    client: { readOnly: true },
+    server: { version: "3.6.4" },
+    faults: ["read-only"],
+    requests: isHolding,
+  },
+  chroot: { chroot: "/chroot", faults: ["response-lost"], requests: isWrite },
+  identities: { hasIdentities: true, faults: ["expired-after"], requests: isWrite },
+  "3.4": { server: { version: "3.4.13" }, keepsWatches: true, faults: ["response-lost"], requests: isWrite },
   keeper: {
     server: { keeper: true },
     keepsWatches: true,
     faults: ["timeout-after"],
-    requests: writes,
+    requests: isWrite,
     impossible: ["read-only"],
   },
 } satisfies Record<string, Variant>;

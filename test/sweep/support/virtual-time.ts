@@ -11,6 +11,13 @@ const maxRunMs = 180_000;
 /** The number of event loop turns after which a run counts as a busy loop. */
 const maxTurns = 10_000;
 
+let turnsOfAllRuns = 0;
+
+/** A number that changes with each turn of the event loop. */
+export function currentTurn(): number {
+  return turnsOfAllRuns;
+}
+
 export function sleep(delayMs: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, delayMs));
 }
@@ -48,6 +55,7 @@ export async function inVirtualTime(program: Program): Promise<void> {
       let turns = 0;
       const turn = (): void => {
         if (isOver) return;
+        turnsOfAllRuns++;
         if (++turns > maxTurns) return reject(new Error(`busy loop: ${program.describePending()}`));
         if (performance.now() > maxRunMs) return reject(new Error(`never settles: ${program.describePending()}`));
         try {
@@ -76,8 +84,9 @@ export async function inVirtualTime(program: Program): Promise<void> {
   }
 }
 
-function seededRandom(): typeof systemRandom {
-  let state = 1;
+/** @param seed from 1 to 2^31 - 2 */
+export function seededRandom(seed = 1): typeof systemRandom {
+  let state = seed;
   const next = (): number => (state = (state * 48_271) % 2_147_483_647);
   const hex = (): string => next().toString(16).padStart(8, "0");
   return {
