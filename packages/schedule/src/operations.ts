@@ -129,10 +129,14 @@ export class ScheduleOperations {
         fate: async (): Promise<WriteOutcome> => {
           const node = await ignoreNoNode(client.get(path, callOptions));
           if (isSameWrite(node?.stat, base?.stat)) return { kind: "not-applied" };
-          if (isIn === undefined) return { kind: "overtaken" };
           const found = decodeControl(node);
-          if (node === undefined || found === undefined) return { kind: "unknown" };
-          if (!isIn(found)) return { kind: keepsTriggersSince(base, node) ? "overtaken" : "unknown" };
+          if (isIn === undefined) {
+            // If the change is in effect, the call is done: a further read could fail, and report it as not applied.
+            if (node === undefined || found === undefined || apply(found) !== undefined) return { kind: "overtaken" };
+          } else {
+            if (node === undefined || found === undefined) return { kind: "unknown" };
+            if (!isIn(found)) return { kind: keepsTriggersSince(base, node) ? "overtaken" : "unknown" };
+          }
           recovered = found;
           return { kind: "written", stat: node.stat };
         },

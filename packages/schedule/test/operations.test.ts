@@ -1,6 +1,6 @@
 import { type Client, connect } from "@quorate/core";
 import { EmbeddedServer } from "@quorate/testing";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { eventually } from "../../../test/support/eventually.ts";
 import {
   pauseSchedule,
@@ -74,6 +74,21 @@ test("pause() and resume() succeed if their responses are lost", async () => {
     expect(failure.state).toBe("dropped");
     expect(await schedule.isPaused()).toBe(isPaused);
   }
+});
+
+test("pause() resolves if the server throttles after a read has confirmed its lost write", async () => {
+  await schedule.trigger();
+  const failure = server.failNext({ op: "setData", path: `${path}/control`, when: "after" });
+  const get = client.get.bind(client);
+  vi.spyOn(client, "get").mockImplementation(async (...args) => {
+    const node = await get(...args);
+    if (failure.state === "dropped") server.throttle(1);
+    return node;
+  });
+  await schedule.pause();
+  vi.restoreAllMocks();
+  server.throttle(0);
+  expect(await schedule.isPaused()).toBe(true);
 });
 
 test("trigger() rejects with TRIGGER_LIMIT while 100 triggers are waiting", async () => {
