@@ -277,3 +277,24 @@ describe.each(Object.entries(faults))("after %s and an abort", (_, fault) => {
     expect(await shared(start, count, "multi")).toEqual(isApplied ? [2, 0, 1] : [2, 1]);
   });
 });
+
+test("AtomicCounter.add() applies once if a call that shares its lost create aborts during the retry", async () => {
+  await onServer(async ({ client, other, link }) => {
+    const counter = new AtomicCounter(client, "/counter");
+    const controller = new AbortController();
+    let creates = 0;
+    link.onRequest = (request) => {
+      if (!request.operation.op.startsWith("create") || ++creates > 2) return;
+      if (creates === 1) {
+        request.drop();
+        void sleep(1).then(() => link.disconnect());
+      } else {
+        request.reject(ErrorCode.THROTTLED_OP);
+        controller.abort();
+      }
+    };
+    const calls = await Promise.allSettled([counter.add(1, { signal: controller.signal }), counter.add(10)]);
+    expect(calls.map(({ status }) => status)).toEqual(["rejected", "fulfilled"]);
+    expect(Number(await new AtomicCounter(other, "/counter").get())).toBe(10);
+  });
+});

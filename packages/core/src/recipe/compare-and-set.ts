@@ -2,6 +2,7 @@ import { type Acl, ErrorCode, type Stat } from "@quorate/protocol";
 import type { CallOptions } from "../async/deadline.ts";
 import type { Client } from "../client/client.ts";
 import { isTransientAcrossSessions } from "../errors/classify.ts";
+import { AbortedError } from "../errors/client-errors.ts";
 import { asNotApplied, isResponseLost, isServerUnavailable } from "../errors/outcome.ts";
 import { BadVersionError, ignoreNoNode, NodeExistsError, NoNodeError } from "../errors/server-errors.ts";
 import { quorumRead } from "../operations/quorum-read.ts";
@@ -117,6 +118,9 @@ export async function compareAndSet(
       if (outcome !== undefined && outcome.kind !== "unknown") return outcome;
       return inferOutcome(await ignoreNoNode(client.get(path, callOptions)), base, data, isIdempotent);
     });
+  /** Whether `recheck` has stopped a retry. Within one session, the earlier write was proven not to be applied. */
+  const isWithdrawn = (error: unknown): boolean =>
+    error instanceof AbortedError && error.outcome === "not-applied" && client.session === session;
   let lost: unknown;
   let failures = 0;
   /** After a lost response, any other error would wrongly say that nothing was applied. */
@@ -130,7 +134,7 @@ export async function compareAndSet(
     } catch (error) {
       if (isResponseLost(error)) lost ??= error;
       else if (lost === undefined && isConflict(error)) return { kind: "overtaken" };
-      else if (lost === undefined) throw error;
+      else if (lost === undefined || isWithdrawn(error)) throw error;
       else if (!(isConflict(error) || isServerUnavailable(error))) await backOffOrThrowLost(error);
     }
     let outcome: WriteOutcome | undefined;

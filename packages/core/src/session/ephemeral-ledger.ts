@@ -165,7 +165,9 @@ export class EphemeralLedger {
 
   /** Calls `onDeleted` once, after a sequential znode of this session is known to be deleted. */
   track(path: string, onDeleted: () => void): void {
-    const entry = this.#owned.get(path) ?? this.#identify(path);
+    // If the deletion was reported already, the caller's own delete removes this entry and calls `onDeleted`.
+    if (!this.#owned.has(path) && this.#identify(path) === undefined) this.#add(path);
+    const entry = this.#owned.get(path);
     if (entry !== undefined) entry.onDeleted = onDeleted;
   }
 

@@ -131,6 +131,16 @@ describe("the count of ephemeral paths", () => {
     expect(bytesOf(opened)).toEqual([0, 0]);
   });
 
+  it("calls the callback of track() at the release of a znode whose deletion was reported earlier", async () => {
+    const opened = await connectCore();
+    const onDeleted = vi.fn<() => void>();
+    await lose(opened, createSequential("/_c_a-"));
+    opened.core.ephemerals.reportedDeleted("/_c_a-0000000000");
+    opened.core.ephemerals.track("/_c_a-0000000000", onDeleted);
+    await opened.call(remove("/_c_a-0000000000"));
+    expect([onDeleted.mock.calls.length, bytesOf(opened)]).toEqual([1, [0, 0]]);
+  });
+
   it("forgets all paths when the session ends, also those in flight", async () => {
     const opened = await connectCore({ serverVersion: "3.5" });
     const { ephemerals } = opened.core;
