@@ -63,3 +63,27 @@ test.each([["node"], ["children"], ["tree"]] as const)(
     await eventually(() => cache.get(at) === undefined);
   },
 );
+
+test("a children cache notices an unreadable child that has replaced a cached one between two polls", async () => {
+  const { alice, bob, path } = scene;
+  const fill = alice.transaction();
+  for (let i = 0; i < 3_000; i++) fill.create(`${path}/${i}`, null, { acl: openAcl });
+  await fill.commit();
+  await using cache = await bob.cache(path, { mode: "children", unreadable: true });
+  // Polling single znodes would reach the last one only after hundreds of polls.
+  const [last] = [...cache.entries()].at(-1) as [string, unknown];
+  await alice.setAcl(last, creatorAcl);
+  await alice.transaction().delete(last).create(`${path}/new`, null).commit();
+  await eventually(() => cache.get(`${path}/new`)?.unreadable === true && cache.get(last) === undefined);
+});
+
+test("a children cache becomes stale when its root can no longer be listed, and recovers", async () => {
+  const { alice, bob, path } = scene;
+  await alice.create(`${path}/a`, null, { acl: openAcl });
+  await using cache = await bob.cache(path, { mode: "children" });
+  await alice.setAcl(path, creatorAcl);
+  await eventually(() => cache.stale);
+  expect(cache.unreadable).toEqual([path]);
+  await alice.setAcl(path, openAcl);
+  await eventually(() => !cache.stale);
+});

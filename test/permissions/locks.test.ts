@@ -1,7 +1,7 @@
 import type { Client, Lease } from "@quorate/core";
 import { LeaderLatch } from "@quorate/leader";
 import { MultiLock, Mutex, ReadWriteLock, Semaphore, StripedLock } from "@quorate/lock";
-import { beforeEach, describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, test, vi } from "vitest";
 import { eventually } from "../support/eventually.ts";
 import { identities } from "./support/identities.ts";
 
@@ -138,6 +138,21 @@ test("LeaderLatch identifies an unreadable leader by its znode name", async () =
   await eventually(() => seen.at(-1) === undefined);
   ending.abort();
   await observing;
+});
+
+test("observe() does not skip an unreadable contender that no poll has found yet", async () => {
+  const { alice, bob, open, path } = scene;
+  const join = (client: Client, id: string) => client.create(`${path}/latch-`, id, { mode: "ephemeral-sequential" });
+  const first = await join(open, "first");
+  const leaders = new LeaderLatch(bob, path).observe();
+  expect((await leaders.next()).value).toMatchObject({ id: "first" });
+  // Stops the polls.
+  vi.clearAllTimers();
+  await join(alice, "second");
+  await join(open, "third");
+  await open.delete(first.path);
+  expect((await leaders.next()).value).toMatchObject({ unreadable: true });
+  await leaders.return?.();
 });
 
 test("Mutex.acquire() rejects with NO_AUTH without permission on the lock's directory", async () => {

@@ -28,7 +28,7 @@ export { Notifier } from "./async/notifier.ts";
 export { isPromise, type MaybePromise } from "./async/promises.ts";
 export { WaiterQueue } from "./async/waiter-queue.ts";
 export { NodeStore, overwrittenNodes, unknownStat } from "./cache/cached-node.ts";
-export { ChangeStreams, eagerDeletesAbove, onStaleChange } from "./cache/znode-cache.ts";
+export { ChangeStreams, eagerDeletesAbove, onStaleChange, probesWhenSettling } from "./cache/znode-cache.ts";
 export { drainOf } from "./client/drain.ts";
 export { RunningJob } from "./client/running-job.ts";
 export { inBackground, onBehalfOf, recordCaller } from "./diagnostics/callers.ts";

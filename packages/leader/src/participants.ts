@@ -1,5 +1,5 @@
 import type { ChildrenCache, Client, NodeCache, Znode } from "@quorate/core";
-import { catchNoAuth, isSameBytes, joinPath, LatestValue } from "@quorate/core/internal";
+import { catchNoAuth, isSameBytes, joinPath, LatestValue, probesWhenSettling } from "@quorate/core/internal";
 import { type CallOptions, ignoreNoNode, sortContenders, type WaitQueue } from "@quorate/core/recipe";
 import { decodeProclamation } from "./term.ts";
 
@@ -114,13 +114,15 @@ export async function* observeLeader(
   signal: AbortSignal,
 ): AsyncGenerator<Leader | undefined, void, undefined> {
   await using proclamation = await client.cache(queue.directory, { mode: "node", signal });
-  // Two caches are needed: a single watch on the subtree would omit unreadable contenders, but the list of children
-  // includes them.
-  await using contenders = await client.cache(queue.directory, { mode: "children", unreadable: true, signal });
+  // Two caches are needed: only a children cache follows unreadable contenders without waiting for a poll.
+  const options = { mode: "children", unreadable: true, signal, [probesWhenSettling]: true } as const;
+  await using contenders = await client.cache(queue.directory, options);
   const leader = new LatestValue(leaderIn(contenders, proclamation, queue));
   const follow = async (cache: ChildrenCache | NodeCache): Promise<void> => {
     for await (const _ of cache.changes({ signal })) {
-      // After a new session the cache reads znodes one by one, and may show a later contender first.
+      if (isSame(leaderIn(contenders, proclamation, queue), leader.value)) continue;
+      // Another contender may precede the apparent leader: one that the cache has not read yet after a new session, or
+      // an unreadable one, which joins without an event.
       await contenders.settled();
       const now = leaderIn(contenders, proclamation, queue);
       if (!isSame(now, leader.value)) leader.set(now);

@@ -72,8 +72,9 @@ export class Group {
    * After a reconnect, it yields the changes that were missed. It needs no read permission for the members' znodes.
    * Ends when `signal` aborts or the client is closed.
    *
-   * If an unreadable member leaves and rejoins between two listings of the group, there is no event. In a group of more
-   * than 100 members with high churn, the events of an unreadable member can be up to two seconds late.
+   * The first unreadable member is noticed by a poll, which runs every five seconds. If an unreadable member leaves and
+   * rejoins between two listings of the group, there is no event. In a group of more than 100 members with high churn,
+   * the events of an unreadable member can be up to two seconds late.
    *
    * @throws NoAuthError, during iteration, without read permission for the group's znode
    */

@@ -8,7 +8,7 @@ import type { Subscription } from "../watch/subscription.ts";
 import type { ZnodeEvent } from "../watch/watch.ts";
 import { joinPath, parentPath } from "../znode/path.ts";
 import { type Pollable, RoundRobin } from "./acl-poller.ts";
-import type { CacheReader } from "./cache-reader.ts";
+import { type CacheReader, readStatOnly } from "./cache-reader.ts";
 import {
   type CachedNode,
   type CacheScope,
@@ -18,10 +18,17 @@ import {
   NodeStore,
   overwrittenNodes,
 } from "./cached-node.ts";
+import { ListWatch } from "./list-watch.ts";
 import { WorkQueue } from "./work-queue.ts";
 
 /** The maximum number of concurrent requests. */
 const concurrency = 512;
+
+/**
+ * `multiRead` cannot batch `exists`. To compare a znode of up to this size with the store, a batched read of its data
+ * is cheaper than a request of its own.
+ */
+const maxRereadBytes = 2048;
 
 /** Thrown by a task that must be retried together with a failed one. */
 const postponed = new Error("the parent znode has not been read yet");
@@ -38,9 +45,10 @@ export interface FeedOptions {
  * - `enter`: add a new znode and its descendants to the store. Most znodes are leaves, so no child list has to be
  *   requested
  * - `check`: compare a znode and its child list with the store
+ * - `probe`: compare a znode's stat with the store, and schedule a check or a read only if they differ
  * - `read`: store the current state of a znode, or remove it if it is missing
  */
-type Task = "walk" | "visit" | "enter" | "check" | "read";
+type Task = "walk" | "visit" | "enter" | "check" | "probe" | "read";
 
 /** Why a read returned no znode. */
 type Absence = "missing" | "unreadable";
@@ -78,11 +86,15 @@ export class CacheFeed implements Pollable {
   /** Whether the ACL forbids listing the root. */
   #isRootUnlistable = false;
   #hasWarned = false;
+  /** The number of `created` and `deleted` events so far. */
+  #childEvents = 0;
+  /** The root's stat at its last listing or probe, and `#childEvents` when that request was sent. */
+  #lastRoot: { readonly stat: Stat; readonly childEvents: number } | undefined;
   readonly #unreadablePaths = new RoundRobin(() => this.unreadable);
   readonly #storedPaths = new RoundRobin(() => this.#store.paths());
   /**
-   * If the cache stores unreadable znodes, watches the child list that contains them. The server does report changes to
-   * that list.
+   * While the cache stores unreadable znodes, watches the child list that contains them. The server does report changes
+   * to that list, but each of them costs a listing.
    */
   readonly #list: ListWatch;
   #settleLoaded: { resolve(): void; reject(error: Error): void } | undefined;
@@ -160,9 +172,18 @@ export class CacheFeed implements Pollable {
     if (!this.#watch.current || this.isPending) return;
     const { root } = this.#scope;
     if (this.#isAhead) return this.#resync();
-    if (!this.#store.has(root)) this.#work.add("check", root, false);
+    this.#work.add("probe", root, false);
     for (const path of this.#unreadablePaths.next(count)) this.#work.add(path === root ? "check" : "read", path, false);
-    for (const path of this.#storedPaths.next(count)) this.#work.add("check", path, false);
+    for (const path of this.#storedPaths.next(Math.max(count - 1, 1))) {
+      if (path !== root && !this.#store.unreadable.has(path)) this.#work.add("probe", path, false);
+    }
+  }
+
+  /** Like `settled()`, but also finds unreadable children of the root that no poll has found yet. */
+  async probeRoot(): Promise<void> {
+    await this.settled();
+    this.#work.add("probe", this.#scope.root, false);
+    await this.settled();
   }
 
   #end(): void {
@@ -196,7 +217,6 @@ export class CacheFeed implements Pollable {
   #begin(): void {
     if (this.#isClosed) return;
     this.#isStarted = true;
-    this.#updateListWatch();
     this.#work.add("visit", this.#scope.root, true);
   }
 
@@ -204,6 +224,7 @@ export class CacheFeed implements Pollable {
     if (!this.#isStarted) return;
     const overwritten = type === "dataChanged" ? this.#store.get(path) : undefined;
     if (overwritten !== undefined) overwrittenNodes.add(overwritten);
+    if (type === "created" || type === "deleted") this.#childEvents++;
     if (type === "resync") this.#resync();
     else if (type === "deleted" && this.#isSafeToRemove(path)) this.#store.remove(path);
     else if (isStored(this.#scope, path)) this.#work.add("read", path, false);
@@ -250,6 +271,7 @@ export class CacheFeed implements Pollable {
       if (task === "walk") await this.#walk(path);
       else if (task === "read") await this.#read(path, isRound);
       else if (task === "enter") await this.#enter(path, isRound);
+      else if (task === "probe") await this.#probe(path);
       else await this.#compare(path, task === "visit");
     } catch (error) {
       // A closed client ends the watch too, and that is not a failure.
@@ -271,10 +293,40 @@ export class CacheFeed implements Pollable {
     this.#work.add("visit", path, true);
   }
 
+  /** Costs one `exists`, however many children the znode has. It must start while no read is pending. */
+  async #probe(path: string): Promise<void> {
+    const { root, maxDepth } = this.#scope;
+    const isInScope = isStored(this.#scope, path);
+    if (isInScope && !this.#store.has(path)) return this.#work.add("read", path, false);
+    const childEvents = this.#childEvents;
+    const known = this.#store.countNames(path) + this.#omitted.countNames(path);
+    const stat = await this.#reader.stat(path).catch((error: unknown) => this.#absenceIn(error, path));
+    if (typeof stat === "string") {
+      if (isInScope || known > 0 || stat === "unreadable") this.#work.add("check", path, false);
+      return;
+    }
+    const hasSameAcl = stat.aversion === this.#store.get(path)?.stat.aversion;
+    if (isInScope && !(hasSameAcl && this.#isStoredAs(path, stat))) this.#work.add("read", path, false);
+    if (depthOf(this.#scope, path) >= maxDepth) return;
+    // Each event that has arrived since the request may explain one child.
+    const isCountWrong = Math.abs(stat.numChildren - known) > this.#childEvents - childEvents;
+    if (isCountWrong || (path === root && this.#hasRootChangedSilently(stat))) this.#work.add("check", path, false);
+    else if (path === root) this.#lastRoot = { stat, childEvents };
+  }
+
+  /** Whether the root or its ACL was replaced, or its children have changed more often than events say. */
+  #hasRootChangedSilently({ czxid, aversion, cversion }: Stat): boolean {
+    if (this.#lastRoot === undefined) return true;
+    const { stat, childEvents } = this.#lastRoot;
+    const unreported = cversion - stat.cversion - (this.#childEvents - childEvents);
+    return czxid !== stat.czxid || aversion !== stat.aversion || unreported > 0;
+  }
+
   /** Schedules a separate read for each difference found. */
   async #compare(path: string, isDeep: boolean): Promise<void> {
     const { root, maxDepth } = this.#scope;
     const depth = depthOf(this.#scope, path);
+    const childEvents = this.#childEvents;
     const { stat, children } = await this.#inspect(path, depth);
     if (this.#isClosed) return;
     // The ACL may have changed since the znode was read. If the next read succeeds, the children are listed again.
@@ -282,7 +334,10 @@ export class CacheFeed implements Pollable {
     if (isDenied && this.#store.has(path)) this.#markUnreadable(path);
     if (isStored(this.#scope, path) && !this.#isStoredAs(path, stat)) this.#work.add("read", path, isDeep);
     if (depth >= maxDepth) return;
-    if (path === root) this.#setRootUnlistable(children === undefined);
+    if (path === root) {
+      this.#lastRoot = stat && { stat, childEvents };
+      this.#setRootUnlistable(children === undefined);
+    }
     const known = new Set([...this.#store.names(path), ...this.#omitted.names(path)]);
     // If the ACL forbids listing, check the known children instead.
     const present = new Set(children ?? known);
@@ -305,10 +360,17 @@ export class CacheFeed implements Pollable {
 
   /** `children` is empty if the znode does not exist, and undefined if the ACL forbids listing them. */
   async #inspect(path: string, depth: number): Promise<{ stat?: Stat; children: readonly string[] | undefined }> {
+    const needsChildren = depth < this.#scope.maxDepth;
+    const stored = this.#store.get(path);
+    const isSmall = stored !== undefined && stored.stat.dataLength <= maxRereadBytes;
     try {
-      if (depth < this.#scope.maxDepth) return await this.#reader.list(path);
+      if (isSmall && depth > 0 && this.#reader.isBatching()) {
+        const { stat } = await this.#reader.get(path);
+        return { stat, children: needsChildren && stat.numChildren > 0 ? await this.#reader.children(path) : [] };
+      }
+      if (needsChildren) return await this.#reader.list(path);
       // The store has nothing to compare with, so the znode needs a read anyway.
-      if (!this.#store.has(path)) return { children: [] };
+      if (stored === undefined) return { children: [] };
       return { stat: await this.#reader.stat(path), children: [] };
     } catch (error) {
       return { children: this.#absenceIn(error, path) === "missing" ? [] : undefined };
@@ -332,7 +394,7 @@ export class CacheFeed implements Pollable {
       if (found === "unreadable") this.#markUnreadable(path);
       else this.#put(found, isRound);
     }
-    if (path === this.#scope.root) this.#updateListWatch();
+    this.#updateListWatch();
     const isAllReadable = !this.#isRootUnlistable && this.#store.unreadable.size === 0 && this.#omitted.size === 0;
     if (isAllReadable) this.#hasWarned = false;
   }
@@ -375,16 +437,17 @@ export class CacheFeed implements Pollable {
   }
 
   /**
-   * For a children cache, watches the root's child list. For a cache that includes the root, watches the parent's child
-   * list while the root is unreadable.
+   * A children cache watches the root's child list while a child is unreadable. A cache without data that includes the
+   * root watches the parent's child list if the root was unreadable when it last existed, because its successor is
+   * probably unreadable too. Polling finds the first unreadable znode.
    */
   #updateListWatch(): void {
     const { root, minDepth, data, unreadable } = this.#scope;
-    // In a cache with data, the creation of an unreadable root is not worth a watch. Polling detects it.
     if (!unreadable || (minDepth === 0 && (data !== false || root === "/"))) return;
-    const isRootRead = minDepth === 0 && this.#store.has(root) && !this.#store.unreadable.has(root);
+    if (minDepth === 0 && !this.#store.has(root) && !this.#isClosed) return;
+    const isNeeded = minDepth === 0 ? this.#store.unreadable.has(root) : this.#store.unreadable.size > 0;
     const list = minDepth === 0 ? parentPath(root) : root;
-    this.#list.setPath(this.#isClosed || isRootRead ? undefined : list);
+    this.#list.setPath(isNeeded && !this.#isClosed ? list : undefined);
   }
 
   async #fetch(path: string): Promise<CachedNode | Absence> {
@@ -414,66 +477,5 @@ export class CacheFeed implements Pollable {
   #isStoredAs(path: string, stat: Stat | undefined): boolean {
     const known = this.#store.get(path)?.stat;
     return known !== undefined && stat !== undefined && isSameState(known, stat);
-  }
-}
-
-/** Watches at most one child list at a time. */
-export class ListWatch {
-  readonly #watch: (path: string) => Subscription;
-  readonly #onChange: () => void;
-  #list: Subscription | undefined;
-
-  constructor(watch: (path: string) => Subscription, onChange: () => void) {
-    this.#watch = watch;
-    this.#onChange = onChange;
-  }
-
-  get isRetrying(): boolean {
-    return this.#list?.isRetrying === true;
-  }
-
-  /** @param path undefined to stop watching */
-  setPath(path: string | undefined): void {
-    if (this.#list?.path === path) return;
-    void this.#list?.close();
-    this.#list = path === undefined ? undefined : this.#watch(path);
-    if (this.#list !== undefined) void this.#read(this.#list);
-  }
-
-  async #read(list: Subscription): Promise<void> {
-    try {
-      await list.ready;
-      // Pick up changes made before the watch was armed.
-      this.#onChange();
-      for await (const _ of list) this.#onChange();
-    } catch {
-      // The watch was closed, or the ACL forbids listing.
-    }
-  }
-}
-
-/**
- * Reads a znode without its data.
- *
- * @param detectUnreadable whether to check for read permission. Some servers return the stat of an unreadable znode,
- *   but do not report its deletion
- */
-async function readStatOnly(
-  reader: Pick<CacheReader, "get" | "stat">,
-  path: string,
-  detectUnreadable: boolean,
-): Promise<CachedNode> {
-  const isUnreadable = detectUnreadable && (await isForbidden(reader.get(path)));
-  const stat = await reader.stat(path);
-  return { path, data: null, stat, ...(isUnreadable && { unreadable: true }) };
-}
-
-async function isForbidden(reading: Promise<unknown>): Promise<boolean> {
-  try {
-    await reading;
-    return false;
-  } catch (error) {
-    if (error instanceof NoAuthError) return true;
-    throw error;
   }
 }

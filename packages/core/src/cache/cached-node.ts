@@ -132,6 +132,10 @@ export class NodeStore {
     return [...(this.#names.get(path) ?? [])];
   }
 
+  countNames(path: string): number {
+    return this.#names.get(path)?.size ?? 0;
+  }
+
   /** @param mayBeOlder whether the node replaces the stored one even if it is older */
   put(node: CachedNode, mayBeOlder: boolean = false): void {
     const { path, stat } = node;

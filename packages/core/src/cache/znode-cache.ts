@@ -28,6 +28,7 @@ export interface CacheSettings extends FeedOptions {
   /** Where the watch is set. Default: the root. */
   readonly watchAt: string | undefined;
   readonly eagerDeletesAbove: number;
+  readonly probesWhenSettling: boolean;
 }
 
 /** The key of an internal option of `client.cache()`: a function that is called with each new value of `stale`. */
@@ -39,6 +40,12 @@ export const onStaleChange: unique symbol = Symbol.for("quorate.cache.on-stale-c
  * `pending`.
  */
 export const eagerDeletesAbove: unique symbol = Symbol.for("quorate.cache.eager-deletes-above");
+
+/**
+ * The key of an internal option of `client.cache()`. If true, `settled()` costs a request, and also finds the unreadable
+ * children of the root that the next poll would find.
+ */
+export const probesWhenSettling: unique symbol = Symbol.for("quorate.cache.probes-when-settling");
 
 /**
  * An in-memory copy of znodes, so reads need no round trip. A watch keeps it in sync with the server across reconnects
@@ -53,10 +60,12 @@ abstract class ZnodeCache implements AsyncDisposable {
   readonly #store: NodeStore;
   readonly #feed: CacheFeed;
   readonly #streams = new ChangeStreams();
+  readonly #probesWhenSettling: boolean;
   #revision = 0;
 
   protected constructor(reader: CacheReader, scope: Omit<CacheScope, keyof CacheSettings>, settings: CacheSettings) {
     this.path = scope.root;
+    this.#probesWhenSettling = settings.probesWhenSettling;
     this.#store = new NodeStore((change) => this.#onChange(change));
     this.#feed = new CacheFeed(reader, { ...scope, ...settings }, this.#store, settings);
     void this.#feed.ended.then((error) => this.#streams.end(error));
@@ -107,7 +116,7 @@ abstract class ZnodeCache implements AsyncDisposable {
 
   /** Resolves when nothing is pending, which may require a reconnect first, or when the cache ends. Never rejects. */
   settled(): Promise<void> {
-    return this.#feed.settled();
+    return this.#probesWhenSettling ? this.#feed.probeRoot() : this.#feed.settled();
   }
 
   /** Undefined if there is no such znode, or if it is not part of this cache. */
@@ -230,8 +239,9 @@ export interface CacheOptions {
    */
   readonly data?: boolean | KeptData | undefined;
   /**
-   * Whether to include znodes that the client has no read permission for. They are marked `unreadable`, and their
-   * creation and deletion are reported. Default false: only those that were readable earlier are included.
+   * Whether to include znodes that the client has no read permission for. They are marked `unreadable`. The
+   * server sends no events for them, so the first one is found by a poll, within seconds. While a children cache has
+   * one, it lists the directory after each change. Default false: only those that were readable earlier are included.
    *
    * A znode that was never readable has no data, and every number in its `stat` is -1.
    */
@@ -310,6 +320,7 @@ function makeCache(reader: CacheReader, path: string, options: CacheOptions): No
   const unreadable = checkedFlag("unreadable", options.unreadable ?? false, { op: "cache", path });
   const internal = options as {
     readonly [eagerDeletesAbove]?: number;
+    readonly [probesWhenSettling]?: boolean;
     readonly [onStaleChange]?: FeedOptions["onStaleChange"];
   };
   const settings = {
@@ -318,6 +329,7 @@ function makeCache(reader: CacheReader, path: string, options: CacheOptions): No
     watchAt,
     signal,
     eagerDeletesAbove: internal[eagerDeletesAbove] ?? Number.POSITIVE_INFINITY,
+    probesWhenSettling: internal[probesWhenSettling] === true,
     onStaleChange: internal[onStaleChange],
   };
   switch (mode) {

@@ -38,6 +38,11 @@ export class ReadBatch {
     return this.#pending.length;
   }
 
+  /** False once a server has rejected `multiRead`. */
+  get isSupported(): boolean {
+    return this.#isSupported;
+  }
+
   /** Queues a read until `send()`. */
   add<Name extends MultiReadOperation["op"]>(operation: Operation<Name>): Promise<Reply<Name>>;
   add(operation: MultiReadOperation): Promise<object> {

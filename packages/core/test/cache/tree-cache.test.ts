@@ -98,18 +98,22 @@ describe("openCache()", () => {
     await respond(tree);
     expect(link.takeLog()).toEqual(["multiRead /r /r/a /r/b"]);
     await respond(tree);
-    expect(link.takeLog()).toEqual(["getChildren2 /r/b"]);
     await respondToAll(tree);
+    expect(link.takeLog()).toEqual(["getData /r/b", "getChildren /r/b", "getData /r/b/c"]);
     expect([...(await opening).entries()].map(([path]) => path)).toEqual(["/r", "/r/a", "/r/b", "/r/b/c"]);
   });
 
-  it("keeps no more than 512 requests in flight", async () => {
+  it("keeps no more than 512 reads in flight", async () => {
     const tree: Tree = { "/r": root };
     for (let i = 0; i < 1_000; i++) tree[`/r/${i}`] = tree[`/r/${i}/below`] = a;
     const opening = openCache(cacheReader(executor, sharedBy(hub)), "/r");
     let most = 0;
     while (link.open.length > 0) {
-      most = Math.max(most, link.open.length);
+      const sizes = link.open.map(({ operation }) => (operation.op === "multiRead" ? operation.operations.length : 1));
+      most = Math.max(
+        most,
+        sizes.reduce((sum, size) => sum + size),
+      );
       await respond(tree);
     }
     expect((await opening).size).toBe(2_001);
@@ -231,15 +235,17 @@ describe("a tree cache after a reconnect", () => {
     await settle();
     const now = { "/r": root, "/r/a": stat({ czxid: 2, mzxid: 9 }), "/r/c": stat({ czxid: 7 }) };
     await respondToAll(now);
-    expect(link.takeLog()).toEqual([
-      "sync /r",
-      "getChildren2 /r",
-      "getChildren2 /r/a",
-      "multiRead /r/b /r/c",
-      "getData /r/a",
-    ]);
+    expect(link.takeLog()).toEqual(["sync /r", "getChildren2 /r", "multiRead /r/b /r/a /r/c", "getData /r/a"]);
     expect(seen).toEqual(["removed /r/b 3", "added /r/c 7", "updated /r/a 9"]);
     expect(cache.stale).toBe(false);
+  });
+
+  it("does not read a large unchanged value again", async () => {
+    const tree = { "/r": root, "/r/a": a, "/r/b": b, "/r/large": { ...b, dataLength: 2_049 } };
+    await open(tree, 1);
+    await reconnect();
+    await respondToAll(tree);
+    expect(link.takeLog()).toEqual(["sync /r", "getChildren2 /r", "exists /r/large", "multiRead /r/a /r/b"]);
   });
 
   it("picks up restored data at the next poll if a read-only server rejected the sync", async () => {
