@@ -13,7 +13,7 @@ import { openView } from "./open-view.ts";
 import { OpeningCalls } from "./opening-calls.ts";
 import { Service } from "./service.ts";
 import { ServiceNames } from "./service-names.ts";
-import { namesSnapshot, type SnapshotSettings, ViewSnapshot } from "./view-snapshot.ts";
+import { namesSnapshot, type SnapshotSettings, skipEmptySnapshot, ViewSnapshot } from "./view-snapshot.ts";
 
 /** The options of `discover()` in every layout. `signal` and `timeoutMs` apply only to the initial load. */
 export interface ViewOptions<Payload = unknown> extends CallOptions, AvailabilityOptions {
@@ -94,7 +94,7 @@ export class Discovery {
     });
     const last =
       keepLastMs === 0 ? undefined : new LastInstances(keepLastMs, (node) => instanceIn(entries.of(node)), isKeyedById);
-    const snapshot = settings && new ViewSnapshot(settings, "service", path, logger);
+    const snapshot = settings && new ViewSnapshot(settings, "service", path, logger, skipEmptySnapshot in options);
     const shared = await openView({ open, last, snapshot, logger, signal, timeoutMs }, context);
     const service = new Service<Payload>({
       name,

@@ -10,6 +10,12 @@ export interface SnapshotSettings {
 /** The key of an internal option of `services()`: the {@link SnapshotSettings} of the dispatcher's list of names. */
 export const namesSnapshot: unique symbol = Symbol.for("quorate.registry.names-snapshot");
 
+/**
+ * The key of an internal option of `discover()`: create the snapshot file only when the service has an entry. Without
+ * it, the dispatcher would leave a file for every requested name that does not exist.
+ */
+export const skipEmptySnapshot: unique symbol = Symbol.for("quorate.registry.skip-empty-snapshot");
+
 const minIntervalMs = 1_000;
 /** A write encodes every znode. An interval that grows with their number bounds its share of the CPU time. */
 const intervalPerZnodeMs = 1;
@@ -23,10 +29,13 @@ export class ViewSnapshot {
   /** Set while the view has changes that the file lacks. */
   #unsaved: NodeStore | undefined;
   #timer: ReturnType<typeof setTimeout> | undefined;
+  /** Whether an empty view is not written. False once there is a file to keep up to date. */
+  #skipsEmpty: boolean;
 
-  constructor(settings: SnapshotSettings, kind: "service" | "names", path: string, logger: Logger) {
+  constructor(settings: SnapshotSettings, kind: "service" | "names", path: string, logger: Logger, skipsEmpty = false) {
     const { snapshotFile: file, snapshotAfterMs } = settings;
     this.afterMs = snapshotAfterMs;
+    this.#skipsEmpty = skipsEmpty;
     const binding = { kind, paths: [path], codec: "json" };
     this.#file = new SnapshotStore(file, "quorate-registry-snapshot/1", binding, (message, cause) => {
       // A full disk fails every write.
@@ -40,12 +49,15 @@ export class ViewSnapshot {
   async read(): Promise<{ readonly nodes: readonly CachedNode[]; readonly ageMs: number } | undefined> {
     const snapshot = await this.#file.read();
     if (snapshot === undefined) return undefined;
+    this.#skipsEmpty = false;
     const nodes = snapshot.nodes.map((node) => ({ ...node, stat: { ...unknownStat, ...node.stat } }));
     return { nodes, ageMs: Math.max(0, wallClockMs() - snapshot.savedAtMs) };
   }
 
   /** Schedules a write of whatever the store holds by then. */
   onChange(store: NodeStore): void {
+    if (this.#skipsEmpty && store.size === 0) return;
+    this.#skipsEmpty = false;
     this.#unsaved = store;
     if (this.#timer === undefined) this.#saveAfter(0);
   }

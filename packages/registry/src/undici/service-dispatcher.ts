@@ -9,7 +9,7 @@ import {
   type OptionNames,
 } from "@quorate/core/internal";
 import * as undici from "undici";
-import { Agent, Dispatcher } from "undici";
+import { Dispatcher } from "undici";
 import type { CallOutcome } from "../balancing/ejection.ts";
 import { type ServiceSource, viewOptionNames } from "../discovery/discovery.ts";
 import type { Service } from "../discovery/service.ts";
@@ -18,7 +18,9 @@ import { resolve } from "../entry/uri.ts";
 import { NoInstanceError } from "../errors.ts";
 import type { Handler, RequestEnd } from "./observed-handler.ts";
 import { observed } from "./observed-handler.ts";
+import { OriginPools, type PoolUse } from "./origin-pools.ts";
 import { type HostOptions, ServiceHosts } from "./service-hosts.ts";
+import { ViewHold } from "./service-views.ts";
 import { type RequestSignal, WaitingRequests } from "./waiting-requests.ts";
 
 export interface DispatcherOptions extends HostOptions {
@@ -31,7 +33,10 @@ export interface DispatcherOptions extends HostOptions {
    * Default 3.
    */
   readonly attempts?: number | undefined;
-  /** The dispatcher that sends the requests. It is not closed with this one. Default: a new `Agent`, which is. */
+  /**
+   * The dispatcher that sends the requests. Neither it nor its pools are closed by this one. Default: an `Agent` for each
+   * address, which is closed when its instance has departed or its last connection has closed.
+   */
   readonly dispatcher?: Dispatcher | undefined;
 }
 
@@ -63,7 +68,7 @@ export class ServiceDispatcher extends Dispatcher implements AsyncDisposable {
   readonly #options: DispatcherOptions;
   readonly #logger: Logger;
   readonly #hosts: ServiceHosts;
-  readonly #inner: Dispatcher;
+  readonly #pools = new OriginPools();
   readonly #waiting = new WaitingRequests();
   #isClosed = false;
 
@@ -79,8 +84,7 @@ export class ServiceDispatcher extends Dispatcher implements AsyncDisposable {
     checkInteger("attempts", attempts, { min: 1 }, { op: "createDispatcher" });
     this.#options = options;
     this.#logger = registry.logger;
-    this.#hosts = new ServiceHosts(registry, options, "createDispatcher");
-    this.#inner = options.dispatcher ?? new Agent();
+    this.#hosts = new ServiceHosts(registry, options, this.#onReplaced.bind(this), "createDispatcher");
     // Since undici 7, compose() returns a Proxy of this object. A method that is called on a Proxy cannot use private
     // fields.
     this.close = this.close.bind(this);
@@ -89,12 +93,18 @@ export class ServiceDispatcher extends Dispatcher implements AsyncDisposable {
 
   override dispatch(request: Dispatcher.DispatchOptions, handler: Handler): boolean {
     const origin = new URL(String(request.origin));
-    if (!this.#hosts.has(origin.hostname)) return adapted(this.#inner, handler).dispatch(request, handler);
-    const send = (service: Service): boolean => this.#send({ service, origin, request, handler, tried: new Set() });
-    const service = this.#hosts.at(origin.hostname);
+    if (!this.#hosts.has(origin.hostname)) return this.#passThrough(origin, request, handler);
+    const hold = new ViewHold();
+    const send = (service: Service): boolean =>
+      this.#send({ service, hold, origin, request, handler, tried: new Set() });
+    const service = this.#hosts.at(origin.hostname, hold);
     if (!isPromise(service)) return send(service);
     const { signal } = request as { readonly signal?: RequestSignal | null };
-    this.#waiting.add(service, { signal, send, reject: (error, isAborted) => failRequest(handler, error, isAborted) });
+    const reject = (error: Error, isAborted: boolean): void => {
+      hold.release();
+      failRequest(handler, error, isAborted);
+    };
+    this.#waiting.add(service, { signal, send, reject });
     return true;
   }
 
@@ -110,34 +120,54 @@ export class ServiceDispatcher extends Dispatcher implements AsyncDisposable {
 
   /** Waits for requests that were sent. Requests that still wait for discovery reject with ClosedError. Idempotent. */
   override close(callback?: () => void): Promise<void> {
-    return this.#end(() => this.#inner.close(), callback);
+    return this.#end((agent) => agent.close(), callback);
   }
 
   /**
-   * Like `close()`, but aborts the requests that its own `Agent` has sent. Requests reject with `error`, if one is
+   * Like `close()`, but aborts the requests that its own agents have sent. Requests reject with `error`, if one is
    * given.
    */
   override destroy(error?: Error | null | (() => void), callback?: () => void): Promise<void> {
-    if (typeof error === "function") return this.#end(() => this.#inner.destroy(null), error);
-    return this.#end(() => this.#inner.destroy(error ?? null), callback, error);
+    if (typeof error === "function") return this.#end((agent) => agent.destroy(null), error);
+    return this.#end((agent) => agent.destroy(error ?? null), callback, error);
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }
 
-  async #end(endInner: () => Promise<void>, callback: (() => void) | undefined, error?: Error | null): Promise<void> {
+  async #end(
+    endAgent: (agent: Dispatcher) => Promise<void>,
+    callback: (() => void) | undefined,
+    error?: Error | null,
+  ): Promise<void> {
     const isFirst = !this.#isClosed;
     this.#isClosed = true;
     const closing = this.#hosts.close();
     this.#waiting.rejectAll(error ?? new ClosedError("the dispatcher was closed", { op: "dispatch" }));
     await closing;
-    if (isFirst && this.#options.dispatcher === undefined) await endInner();
+    if (isFirst) await this.#pools.end(endAgent);
     callback?.();
   }
 
+  #acquire({ origin }: URL): PoolUse {
+    const { dispatcher } = this.#options;
+    return dispatcher === undefined ? this.#pools.acquire(origin) : { dispatcher, release() {} };
+  }
+
+  #onReplaced(instance: ServiceInstance, successor: ServiceInstance | undefined): void {
+    const remaining = successor === undefined ? [] : originsOf(successor);
+    for (const origin of originsOf(instance)) if (!remaining.includes(origin)) this.#pools.onDeparture(origin);
+  }
+
+  #passThrough(origin: URL, request: Dispatcher.DispatchOptions, handler: Handler): boolean {
+    const pool = this.#acquire(origin);
+    const watched = observed(handler, { ended: () => pool.release(), failedEarly: () => false });
+    return adapted(pool.dispatcher, handler).dispatch(request, watched);
+  }
+
   #send(routed: RoutedRequest): boolean {
-    const { service, origin, request, handler, tried } = routed;
+    const { service, hold, origin, request, handler, tried } = routed;
     const { keyOf, attempts = 3 } = this.#options;
     const filter = tried.size === 0 ? undefined : ({ path }: ServiceInstance) => !tried.has(path);
     const key = guarded(
@@ -149,16 +179,26 @@ export class ServiceDispatcher extends Dispatcher implements AsyncDisposable {
     const instance = service.pick({ key, filter });
     if (instance === undefined) {
       const none = new NoInstanceError(`no instance of ${service.name} is available`, { op: "dispatch" });
+      hold.release();
       failRequest(handler, routed.failure ?? none);
       return false;
     }
     tried.add(instance.path);
-    const end = (outcome: CallOutcome): void => service.report(instance, outcome);
+    let pool: PoolUse | undefined;
+    const endAttempt = (outcome: CallOutcome): void => {
+      service.report(instance, outcome);
+      pool?.release();
+      pool = undefined;
+    };
+    const end = (outcome: CallOutcome): void => {
+      endAttempt(outcome);
+      hold.release();
+    };
     const watched = observed(handler, {
       ended: (how) => end(this.#outcomeOf(how)),
       failedEarly: (failure) => {
         if (isOwnError(failure) || tried.size >= attempts || isStream(request.body)) return false;
-        end("failure");
+        endAttempt("failure");
         this.#send({ ...routed, failure });
         return true;
       },
@@ -166,7 +206,8 @@ export class ServiceDispatcher extends Dispatcher implements AsyncDisposable {
     try {
       const target = resolve(instance, { scheme: schemeFor(origin, instance) });
       const path = `${target.pathname.replace(/\/$/, "")}${request.path}`;
-      return adapted(this.#inner, handler).dispatch({ ...request, origin: target.origin, path }, watched);
+      pool = this.#acquire(target);
+      return adapted(pool.dispatcher, handler).dispatch({ ...request, origin: target.origin, path }, watched);
     } catch (error) {
       end(isOwnError(error as Error) ? "cancelled" : "failure");
       failRequest(handler, error as Error);
@@ -234,9 +275,21 @@ function schemeFor({ protocol }: URL, { port, sslPort }: ServiceInstance): "http
   return protocol === "https:" || (port === undefined && sslPort !== undefined) ? "https" : "http";
 }
 
+/** The origins that requests to the instance can have. */
+function originsOf(instance: ServiceInstance): string[] {
+  return (["http", "https"] as const).flatMap((scheme) => {
+    try {
+      return resolve(instance, { scheme }).origin;
+    } catch {
+      return [];
+    }
+  });
+}
+
 /** A request that is being routed to an instance. */
 interface RoutedRequest {
   readonly service: Service;
+  readonly hold: ViewHold;
   readonly origin: URL;
   readonly request: Dispatcher.DispatchOptions;
   readonly handler: Handler;

@@ -5,8 +5,9 @@ import { type AvailabilityOptions, checkAvailabilityOptions } from "../discovery
 import type { ServiceSource, ViewOptions } from "../discovery/discovery.ts";
 import type { Service } from "../discovery/service.ts";
 import type { ServiceNames } from "../discovery/service-names.ts";
-import { namesSnapshot, type SnapshotSettings } from "../discovery/view-snapshot.ts";
+import { namesSnapshot, type SnapshotSettings, skipEmptySnapshot } from "../discovery/view-snapshot.ts";
 import { AmbiguousNameError } from "../errors.ts";
+import { ServiceViews, type ServiceViewsOptions, type ViewHold } from "./service-views.ts";
 
 export interface HostOptions
   extends Pick<ViewOptions, "strategy" | "filter" | "ejection" | "timeoutMs">,
@@ -47,7 +48,12 @@ export class ServiceHosts {
   #names: NamesByHost | undefined;
 
   /** @throws InvalidArgumentError */
-  constructor(registry: ServiceSource, options: HostOptions, op: string) {
+  constructor(
+    registry: ServiceSource,
+    options: HostOptions,
+    onReplaced: ServiceViewsOptions["onReplaced"],
+    op: string,
+  ) {
     const { strategy, filter, ejection, timeoutMs = discoverTimeoutMs, suffix = ".service", names = {} } = options;
     this.#registry = registry;
     this.#logger = registry.logger;
@@ -57,7 +63,7 @@ export class ServiceHosts {
     this.#suffix = normalized;
     const { keepLastMs, warmUpMs, snapshot } = checkAvailabilityOptions(options, { op });
     this.#snapshot = snapshot;
-    this.#views = new ServiceViews(registry, (name) => ({
+    const optionsOf = (name: string) => ({
       strategy,
       filter,
       ejection,
@@ -66,8 +72,14 @@ export class ServiceHosts {
       snapshotFile: snapshot && `${snapshot.snapshotFile}.${encodeURIComponent(name)}`,
       // The list of names has already shown that ZooKeeper is unreachable.
       snapshotAfterMs: this.#names?.isStale === true ? 0 : snapshot?.snapshotAfterMs,
-      ...this.#callOptions,
-    }));
+      [skipEmptySnapshot]: true,
+      timeoutMs,
+    });
+    this.#views = new ServiceViews({
+      discover: (name, signal) => registry.discover(name, { ...optionsOf(name), signal }) as Promise<Service>,
+      onReplaced,
+      onDropped: (name) => this.#forget(name),
+    });
     for (const [host, name] of Object.entries(names)) {
       const written = hostName(host + this.#suffix);
       if (written === undefined) throw invalidArgument("each key of names", "a valid host name", host, { op });
@@ -87,20 +99,27 @@ export class ServiceHosts {
    * Returns synchronously if the service is already discovered. Rejects with the errors of `discover()`,
    * AmbiguousNameError or ClosedError.
    */
-  at(host: string): Service | Promise<Service> {
+  at(host: string, hold: ViewHold): Service | Promise<Service> {
     if (this.#closing.signal.aborted)
       return Promise.reject(new ClosedError("the dispatcher was closed", { op: "dispatch" }));
     const given = this.#given.get(host);
-    if (given !== undefined) return this.#views.of(given);
-    if (this.#names === undefined) return this.#open().then(() => this.at(host));
-    return this.#among(this.#names.at(host), host);
+    if (given !== undefined) return this.#views.of(given, hold);
+    if (this.#names === undefined) return this.#open().then(() => this.at(host, hold));
+    return this.#among(this.#names.at(host), host, hold);
   }
 
   /** Aborts discoveries in flight, so it needs no server. */
   async close(): Promise<void> {
     this.#closing.abort();
+    const closingViews = this.#views.close();
     await this.#opening?.catch(() => undefined);
-    await Promise.all([this.#names?.close(), this.#views.close()]);
+    await Promise.all([this.#names?.close(), closingViews]);
+  }
+
+  #forget(name: string): void {
+    const host = hostName(name + this.#suffix);
+    if (host !== undefined && this.#lastNames.get(host) === name) this.#lastNames.delete(host);
+    this.#warned.delete(name);
   }
 
   /** Rejects with the errors of `services()`. The next request retries. */
@@ -122,12 +141,14 @@ export class ServiceHosts {
    * Chooses among the services with these names. If there are none and never were, the host name is used as the
    * service's name.
    */
-  #among(names: readonly string[], host: string): Service | Promise<Service> {
+  #among(names: readonly string[], host: string, hold: ViewHold): Service | Promise<Service> {
     const own = host.slice(0, host.length - this.#suffix.length);
     const [name = this.#lastNames.get(host) ?? own, ...others] = names;
     if (names.length === 1) this.#lastNames.set(host, name);
-    if (others.length === 0) return this.#views.of(name);
-    return Promise.all(names.map(async (each) => this.#views.of(each))).then((services) => this.#chosen(services, own));
+    if (others.length === 0) return this.#views.of(name, hold);
+    return Promise.all(names.map(async (each) => this.#views.of(each, hold))).then((services) =>
+      this.#chosen(services, own),
+    );
   }
 
   /**
@@ -233,59 +254,5 @@ function hostName(text: string): string | undefined {
     return new URL(`http://${text}`).hostname;
   } catch {
     return undefined;
-  }
-}
-
-interface View {
-  readonly opening: Promise<Service>;
-  service: Service | undefined;
-}
-
-/** The services that requests go to. Each is discovered at its first request. */
-export class ServiceViews {
-  readonly #registry: ServiceSource;
-  readonly #optionsOf: (name: string) => ViewOptions;
-  readonly #views = new Map<string, View>();
-
-  constructor(registry: ServiceSource, optionsOf: (name: string) => ViewOptions) {
-    this.#registry = registry;
-    this.#optionsOf = optionsOf;
-  }
-
-  /**
-   * Returns synchronously if the service is already discovered. Rejects with the errors of `discover()`, and the next
-   * request retries.
-   */
-  of(name: string): Service | Promise<Service> {
-    const view = this.#views.get(name) ?? this.#open(name);
-    return view.service ?? view.opening;
-  }
-
-  async close(): Promise<void> {
-    const views = [...this.#views.values()];
-    this.#views.clear();
-    await Promise.all(
-      views.map(({ opening }) =>
-        opening.then(
-          (service) => service.close(),
-          () => {},
-        ),
-      ),
-    );
-  }
-
-  #open(name: string): View {
-    const opening = this.#registry.discover(name, this.#optionsOf(name)) as Promise<Service>;
-    const view: View = { opening, service: undefined };
-    this.#views.set(name, view);
-    opening.then(
-      (service) => {
-        view.service = service;
-      },
-      () => {
-        if (this.#views.get(name) === view) this.#views.delete(name);
-      },
-    );
-    return view;
   }
 }
