@@ -89,3 +89,4 @@ export type { ByteStream, StreamEvents, StreamTarget, Transport } from "./transp
 export type { Resync, Watch, WatchMode, WatchOptions, ZnodeChange, ZnodeEvent } from "./watch/watch.ts";
 export { type WireDriverOptions, wireDriver } from "./wire/wire-driver.ts";
 export { creatorAcl, type DigestAclOptions, digestAcl, openAcl, readAcl } from "./znode/acl.ts";
+export { znodePath } from "./znode/znode-path.ts";

@@ -58,7 +58,8 @@ export const lockRunner: unique symbol = Symbol(
  * The call rejects as `Mutex.run()` does: with the method's error, with LeaseLostError if the lock was lost before the
  * method ended, with TimeoutError, and with AbortedError if it outlasts shutdown.
  *
- * @param path the lock's path, or a function that computes it from the method's arguments
+ * @param path the lock's path, or a function that computes it from the method's arguments. Encode arguments with
+ *   `znodePath` of `@quorate/core`: `` (id: string) => znodePath`/locks/orders/${id}` ``
  * @throws InvalidArgumentError on an invalid path or option
  */
 export function WithLock(

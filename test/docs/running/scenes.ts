@@ -84,6 +84,7 @@ export const scenes: Readonly<Record<string, Scene>> = {
     shows: /^holding the lock, fencing token \d+\n\[ 'report-0000000000' \]\n$/,
   },
   "docs/concepts/client.md#servers-that-join-and-leave": { shows: /^\[ '[\w.:]+'/ },
+  "docs/concepts/client.md#keys-in-paths": { shows: /^\/locks\/users\/ann%2F\.\.%2Fbob\n$/ },
   "docs/concepts/client.md#watches": {
     meanwhile: async ({ client }, running) => {
       // The block prints nothing before its first event, and the first of these writes may precede its watch.

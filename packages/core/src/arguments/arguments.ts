@@ -198,7 +198,9 @@ const versionRange = { min: -1, max: 2 ** 31 - 1 };
 export function validatePath(path: string, op?: string): void {
   if (typeof path !== "string") throw new InvalidArgumentError(`path must be a string, got ${typeof path}`, { op });
   const rule = violatedPathRule(path);
-  if (rule !== undefined) throw new InvalidArgumentError(`path ${rule}, got ${describeValue(path)}`, { op, path });
+  if (rule === undefined) return;
+  const hint = "to put a key into a path, use the template tag znodePath";
+  throw new InvalidArgumentError(`path ${rule}, got ${describeValue(path)}; ${hint}`, { op, path });
 }
 
 /** @throws InvalidArgumentError unless `value` is a non-empty string without a slash */
@@ -213,7 +215,8 @@ export function validateSequentialPath(path: string, op?: string): void {
   validatePath(typeof path === "string" && path.endsWith("/") ? `${path}0` : path, op);
 }
 
-function violatedPathRule(path: string): string | undefined {
+/** Returns undefined if the path is valid. */
+export function violatedPathRule(path: string): string | undefined {
   if (typical.test(path) || path === "/") return undefined;
   if (!path.startsWith("/")) return "must start with /";
   if (path.endsWith("/")) return "must not end with /";

@@ -1,6 +1,6 @@
 // oxlint-disable-next-line no-restricted-imports -- only parses addresses, opens no socket
 import { isIPv6 } from "node:net";
-import { validatePath } from "../arguments/arguments.ts";
+import { violatedPathRule } from "../arguments/arguments.ts";
 import { describeValue, typeOf } from "../arguments/describe-value.ts";
 import type { ServerAddress } from "../driver/driver.ts";
 import { InvalidArgumentError } from "../errors/client-errors.ts";
@@ -87,14 +87,11 @@ function noServer(text: unknown, op: string): InvalidArgumentError {
 
 function parseChroot(text: string, op: string): string {
   if (text === "/") return "";
-  try {
-    validatePath(text, op);
-  } catch (error) {
-    throw text.includes("@")
-      ? new InvalidArgumentError(`the chroot must be a valid path, got ${redacted}`, { op })
-      : error;
-  }
-  return text;
+  const rule = violatedPathRule(text);
+  if (rule === undefined) return text;
+  throw text.includes("@")
+    ? new InvalidArgumentError(`the chroot must be a valid path, got ${redacted}`, { op })
+    : new InvalidArgumentError(`path ${rule}, got ${describeValue(text)}`, { op, path: text });
 }
 
 /** Replaces text with an @ in error messages, because it may contain a password that was included by mistake. */
