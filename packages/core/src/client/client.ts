@@ -30,6 +30,7 @@ import { type Route } from "../operations/route.ts";
 import { ZnodeOperations } from "../operations/znode-operations.ts";
 import { backoffMs } from "../retry/backoff.ts";
 import { retryPolicy } from "../retry/retry-policy.ts";
+import { ContainerSweeper } from "../session/container-sweeper.ts";
 import { Session } from "../session/session.ts";
 import { notSent, SessionCore } from "../session/session-core.ts";
 import { timers } from "../time/timers.ts";
@@ -79,6 +80,7 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
   /** Never retries: a cache retries its own reads, and is stale in the meantime. */
   readonly #cacheExecutor: RequestExecutor;
   readonly #aclPoller = new AclPoller();
+  readonly #containers = new ContainerSweeper();
   readonly #state = new LatestValue<ConnectionState>("connecting");
   /** Open while the client is connected. Calls wait here across reconnects and new sessions. */
   readonly #gate = new Gate();
@@ -366,7 +368,8 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
    *
    * Calls that are waiting reject immediately with ClosedError. Requests in flight still get their responses, or reject
    * with ClosedError if the connection breaks. A disconnected client tries to reconnect while the session is alive,
-   * because the session's ephemeral znodes would otherwise remain until it expires.
+   * because the session's ephemeral znodes would otherwise remain until it expires. A client that has left many empty
+   * containers first deletes them, for at most half of `timeoutMs` or 5 s.
    *
    * @param options `timeoutMs` is how long to wait for a server, in milliseconds. Default 2 000.
    * @throws InvalidArgumentError, and no other error
@@ -422,6 +425,7 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
         attemptFailed: (address, cause) => this.#recordFailedAttempt(formatServer(address), cause),
         ended: (reason, fatal) => this.#ended(reason, fatal),
       },
+      this.#containers,
     );
     return core;
   }
@@ -521,6 +525,9 @@ function currentRoute(session: () => Route, whenConnected: Route["whenConnected"
     },
     get capabilities() {
       return session().capabilities;
+    },
+    get containers() {
+      return session().containers;
     },
     checkSupport: (operation) => session().checkSupport(operation),
     get seenZxid() {

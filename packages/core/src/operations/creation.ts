@@ -1,4 +1,4 @@
-import { type Acl, CreateMode, type Operation } from "@quorate/protocol";
+import { type Acl, CreateMode, type Operation, type Reply } from "@quorate/protocol";
 import {
   bytesOf,
   checkObject,
@@ -49,8 +49,8 @@ export const createNodeOptions: OptionNames<CreateNodeOptions> = defineOptions(n
 
 export interface CreateOptions extends CreateNodeOptions, CallOptions {
   /**
-   * Creates missing ancestors as persistent znodes with the same ACL, or as containers with `"container"`. Default
-   * false.
+   * Creates missing ancestors as persistent znodes with the same ACL, or as containers with `"container"`. A client
+   * that leaves many such containers empty deletes them itself, a few seconds after their last use. Default false.
    */
   readonly parents?: boolean | "container" | undefined;
   /**
@@ -176,8 +176,8 @@ export async function createParents(
 }
 
 /**
- * Creates a container, which the server deletes when it is empty. Falls back to a persistent znode on servers older
- * than 3.5.3.
+ * Creates a parent container, which the server or this client deletes when it is empty. Falls back to a persistent znode
+ * on servers older than 3.5.3.
  */
 export async function createContainerOrPersistent(
   executor: RequestExecutor,
@@ -186,8 +186,12 @@ export async function createContainerOrPersistent(
   options: CallOptions,
 ): Promise<void> {
   const request = { path: serverPath, data: executor.noData, acl };
+  const send = (): Promise<Reply<"createContainer">> =>
+    executor.call({ ...request, op: "createContainer", flags: CreateMode.container }, "write", options);
+  // The client never deletes its chroot or the chroot's ancestors.
+  const containers = serverPath.length > executor.chroot.prefix.length ? executor.containers : undefined;
   try {
-    await executor.call({ ...request, op: "createContainer", flags: CreateMode.container }, "write", options);
+    await (containers?.create(serverPath, send) ?? send());
   } catch (error) {
     if (!(error instanceof UnsupportedError)) throw error;
     await executor.call({ ...request, op: "create2", flags: CreateMode.persistent }, "write", options);

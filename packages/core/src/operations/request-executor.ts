@@ -103,6 +103,10 @@ export class RequestExecutor {
     return this.capabilities.has("null-data") ? null : new Uint8Array(0);
   }
 
+  get containers(): Route["containers"] {
+    return this.#route.containers;
+  }
+
   get sessionId(): bigint | undefined {
     return this.#route.sessionId;
   }

@@ -2,6 +2,11 @@ import { type Operation, type OperationName, type Reply } from "@quorate/protoco
 import { type WaitOptions } from "../async/gate.ts";
 import type { Capability } from "../driver/capability.ts";
 
+export interface ContainerTracker {
+  /** Sends the create of a parent container with `send`, and tracks the container if the create succeeds. */
+  create(serverPath: string, send: () => Promise<Reply<"createContainer">>): Promise<void>;
+}
+
 /** Where requests are sent: to one session, or to the client's current session. */
 export interface Route {
   readonly connected: boolean;
@@ -15,6 +20,8 @@ export interface Route {
   readonly seenZxid: bigint | undefined;
   /** Aborts when that session ends. */
   readonly signal: AbortSignal;
+  /** Tracks the parent containers that the client creates. */
+  readonly containers?: ContainerTracker | undefined;
   request<Name extends OperationName>(operation: Operation<Name>): Promise<Reply<Name>>;
   whenConnected(options: WaitOptions): Promise<void>;
   /**

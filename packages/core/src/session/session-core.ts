@@ -22,6 +22,7 @@ import { isSimulated, outsideSimulation } from "../time/simulation-scope.ts";
 import { clampDelay, timers } from "../time/timers.ts";
 import type { SessionLink } from "../watch/session-link.ts";
 import type { WatchHub } from "../watch/watch-hub.ts";
+import { ContainerSweeper, type SweeperLink } from "./container-sweeper.ts";
 import { EphemeralLedger } from "./ephemeral-ledger.ts";
 import { deleteRevivedEphemerals } from "./revived-ephemerals.ts";
 
@@ -45,6 +46,8 @@ export class SessionCore implements Route, SessionLink {
   capabilities: ReadonlySet<Capability>;
   readonly logger: Logger;
   readonly ephemerals: EphemeralLedger;
+  /** The client's sweeper, which outlives this session. */
+  readonly containers: ContainerSweeper;
   readonly #driver: Driver;
   readonly #session: DriverSession;
   readonly #marginMs: number | undefined;
@@ -68,7 +71,9 @@ export class SessionCore implements Route, SessionLink {
     marginMs: number | undefined,
     watches: WatchHub,
     hooks: SessionHooks,
+    containers: ContainerSweeper = new ContainerSweeper(),
   ) {
+    this.containers = containers;
     this.watches = watches;
     this.logger = options.logger;
     this.ephemerals = new EphemeralLedger(this, options.maxRequestBytes);
@@ -88,7 +93,10 @@ export class SessionCore implements Route, SessionLink {
       authFailed: ({ cause }) => this.#lose(cause, true),
       watch: (event) => {
         if (this.#ended !== undefined) return;
-        if (event.type === "deleted") this.ephemerals.reportedDeleted(event.path);
+        if (event.type === "deleted") {
+          this.ephemerals.reportedDeleted(event.path);
+          containers.childDeleted(event.path);
+        }
         watches.dispatch(event);
       },
     });
@@ -155,6 +163,7 @@ export class SessionCore implements Route, SessionLink {
     const unsupported = this.capabilities === allCapabilities ? undefined : this.checkSupport(operation as Operation);
     if (unsupported !== undefined) return Promise.reject(unsupported);
     if (this.#ended !== undefined) return Promise.reject(notSent(this.#ended, operation.op));
+    this.containers.observe(operation as Operation);
     const { op } = operation;
     const reply =
       op === "create2" || op === "create" || op === "delete" || op === "multi"
@@ -256,8 +265,18 @@ export class SessionCore implements Route, SessionLink {
   end(reason: Error, timeoutMs: number): Promise<void> {
     if (this.#isCalledBySimulation) return outsideSimulation(() => this.end(reason, timeoutMs));
     const limitMs = Math.min(timeoutMs, this.#closeTimeLeftMs());
+    this.containers.close();
+    if (this.connected && this.containers.isBehind && limitMs > 0) return this.#endAfterSweep(reason, limitMs);
     this.#finish(reason, () => {}, { timeoutMs: limitMs, seek: true });
     return this.#session.close({ reason });
+  }
+
+  /** The session ends for its callers immediately, and only the sweeper still uses the connection. */
+  async #endAfterSweep(reason: Error, timeoutMs: number): Promise<void> {
+    const deadline = timers.performance.now() + timeoutMs;
+    this.#finish(reason, () => {}, "later");
+    await this.containers.flush(Math.min(timeoutMs / 2, maxFlushMs));
+    await this.#session.close({ timeoutMs: Math.max(0, deadline - timers.performance.now()), seek: true, reason });
   }
 
   /** Returns the steps that close the session while the process exits. Call `end()` before the first step. */
@@ -277,13 +296,20 @@ export class SessionCore implements Route, SessionLink {
     this.#info = info;
     this.capabilities = sharedCapabilities(this.driverInfo);
     this.#gate.open();
+    this.containers.connected(info.readOnly ? undefined : this.#sweeperLink());
     this.#hooks.connected(info);
     if (this.ephemerals.isCheckDue && !info.readOnly) void deleteRevivedEphemerals(this);
     this.#watchDeadline();
   }
 
+  /** Bypasses `request()`, because the sweep is not a use of a container, and continues during `end()`. */
+  #sweeperLink(): SweeperLink {
+    return { capabilities: this.capabilities, request: (operation) => this.#session.request(operation) };
+  }
+
   #disconnected(cause: Error): void {
     if (this.#ended !== undefined) return;
+    this.containers.disconnected();
     this.#disconnectedAt = timers.performance.now();
     this.#gate.close();
     this.ephemerals.disconnected();
@@ -330,13 +356,15 @@ export class SessionCore implements Route, SessionLink {
   }
 
   #lose(reason: Error, fatal: boolean): void {
+    if (this.#ended === undefined) this.containers.sessionLost();
     this.#finish(reason, () => this.#hooks.ended(reason, fatal));
   }
 
   /**
    * @param notifyOwner runs before the signal aborts, so that the signal's listeners see the client in its new state
+   * @param closing how to close the driver's session, or `"later"` if the caller closes it
    */
-  #finish(reason: Error, notifyOwner: () => void, closing: CloseOptions = {}): void {
+  #finish(reason: Error, notifyOwner: () => void, closing: CloseOptions | "later" = {}): void {
     if (this.#ended !== undefined) return;
     this.#endedAt = Math.min(this.validUntil, timers.performance.now());
     this.#ended = reason;
@@ -344,7 +372,7 @@ export class SessionCore implements Route, SessionLink {
     this.#suspensionListeners.clear();
     this.#closeListeners.clear();
     this.ephemerals.close();
-    void this.#session.close({ ...closing, reason });
+    if (closing !== "later") void this.#session.close({ ...closing, reason });
     this.#gate.fail(notSent(reason));
     try {
       notifyOwner();
@@ -365,6 +393,9 @@ const deadlinePollMs = 250;
  * session, and the server would keep it until it expires.
  */
 const handshakeWaitMs = 250;
+
+/** The longest time that `end()` deletes containers, during which the session's locks stay taken. In milliseconds. */
+const maxFlushMs = 5_000;
 
 function expiredByServer(): SessionExpiredError {
   return new SessionExpiredError("the server reported that the session has expired");
