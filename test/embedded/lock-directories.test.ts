@@ -139,3 +139,15 @@ test("doctor reports an exhausted sequence counter as a problem and a half-used 
     { check: "sequences", verdict: "warning", found: expect.stringContaining("/l is at 1073741824") },
   ]);
 });
+
+test("doctor names znode.container.maxPerMinute if many directories are empty", async () => {
+  const { client } = await start();
+  const paths = Array.from({ length: 1_000 }, (_, key) => `/l/${key}`);
+  await Promise.all(paths.map((path) => client.create(path)));
+  const options = { root: "/", maxNodes: 10_000, largeBytes: 1000, signal: new AbortController().signal };
+  expect(await checkTree(client, options)).toMatchObject([{ verdict: "ok" }]);
+  await Promise.all(paths.map((path) => new Mutex(client, path).run(() => {})));
+  expect(await checkTree(client, options)).toMatchObject([
+    { check: "containers", verdict: "warning", advice: expect.stringContaining("znode.container.maxPerMinute") },
+  ]);
+});

@@ -13,7 +13,9 @@ export interface TreeCheckOptions {
 }
 
 const manyChildren = 10_000;
+const manyEmptyDirectories = 1_000;
 const maxListed = 10;
+const reaperAdvice = "raise the servers' znode.container.maxPerMinute (default 10000)";
 
 /** Matches the contender names of Quorate, Curator, kazoo and Go clients for locks, semaphores and elections. */
 const contenderName = /(?:^|-)(?:lock-|latch-|lease-|__READ__|__WRIT__|__lock__|__rlock__)-?\d{10}$/;
@@ -27,7 +29,12 @@ export async function checkTree(client: Client, options: TreeCheckOptions): Prom
   const onForbidden = (): void => void forbidden++;
   const nodes = await readSubtree(client, root, { maxNodes, onForbidden, signal });
   const extent = `${nodes.length} znodes checked${forbidden === 0 ? "" : `, ${forbidden} without read permission`}`;
-  const findings = [...orphans(nodes), ...oversized(nodes, options.largeBytes), ...exhaustedCounters(nodes)];
+  const findings = [
+    ...orphans(nodes),
+    ...oversized(nodes, options.largeBytes),
+    ...exhaustedCounters(nodes),
+    ...emptyDirectories(nodes),
+  ];
   const truncated =
     nodes.length < maxNodes
       ? []
@@ -85,10 +92,18 @@ function oversized(nodes: readonly SubtreeNode[], largeBytes: number): Finding[]
       warning(
         "sizes",
         `${safeLine(path)} has ${stat.numChildren} children`,
-        "the list of children must fit in 1 MB; spread them over several parents",
+        `the list of children must fit in 1 MB; spread them over several parents or, if they are unused lock directories, ${reaperAdvice}`,
       ),
     ),
   ];
+}
+
+/** Servers do not report which znodes are containers, so this counts all empty znodes that once had a child. */
+function emptyDirectories(nodes: readonly SubtreeNode[]): Finding[] {
+  const { length } = nodes.filter(({ stat }) => stat.numChildren === 0 && stat.dataLength === 0 && stat.cversion !== 0);
+  if (length < manyEmptyDirectories) return [];
+  const advice = `if their number keeps growing, ${reaperAdvice}; the servers never delete persistent directories`;
+  return [warning("containers", `${length} directories are empty`, advice)];
 }
 
 function exhaustedCounters(nodes: readonly SubtreeNode[]): Finding[] {
