@@ -1,5 +1,5 @@
 import { creatorAcl, openAcl } from "@quorate/core";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { eventually } from "../support/eventually.ts";
 import { identities } from "./support/identities.ts";
 
@@ -86,4 +86,16 @@ test("a children cache becomes stale when its root can no longer be listed, and 
   expect(cache.unreadable).toEqual([path]);
   await alice.setAcl(path, openAcl);
   await eventually(() => !cache.stale);
+});
+
+test("a children cache notices without a poll that its only unreadable child has returned", async () => {
+  const { alice, bob, path } = scene;
+  await alice.create(`${path}/a`);
+  await using cache = await bob.cache(path, { mode: "children", unreadable: true });
+  // Stops the polls.
+  vi.clearAllTimers();
+  await alice.delete(`${path}/a`);
+  await eventually(() => cache.size === 0);
+  await alice.create(`${path}/a`);
+  await eventually(() => cache.size === 1);
 });

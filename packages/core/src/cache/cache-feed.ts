@@ -88,8 +88,11 @@ export class CacheFeed implements Pollable {
   #hasWarned = false;
   /** The number of `created` and `deleted` events so far. */
   #childEvents = 0;
-  /** The root's stat at its last listing or probe, and `#childEvents` when that request was sent. */
+  /** The root's stat at its last listing or conclusive probe, and `#childEvents` when that request was sent. */
   #lastRoot: { readonly stat: Stat; readonly childEvents: number } | undefined;
+  /** Whether the next inconclusive poll of the root has to list it. */
+  #isListingDue = false;
+  #hasEventsSincePoll = false;
   readonly #unreadablePaths = new RoundRobin(() => this.unreadable);
   readonly #storedPaths = new RoundRobin(() => this.#store.paths());
   /**
@@ -169,7 +172,14 @@ export class CacheFeed implements Pollable {
   }
 
   poll(count: number): void {
-    if (!this.#watch.current || this.isPending) return;
+    if (!this.#watch.current || !this.#isComplete) return;
+    const hadEvents = this.#hasEventsSincePoll;
+    this.#hasEventsSincePoll = false;
+    if (this.isPending) {
+      // Without events the server is merely slow, and a listing would add to its load.
+      if (hadEvents) this.#handleInconclusivePoll();
+      return;
+    }
     const { root } = this.#scope;
     if (this.#isAhead) return this.#resync();
     this.#work.add("probe", root, false);
@@ -182,8 +192,20 @@ export class CacheFeed implements Pollable {
   /** Like `settled()`, but also finds unreadable children of the root that no poll has found yet. */
   async probeRoot(): Promise<void> {
     await this.settled();
+    this.#isListingDue = true;
     this.#work.add("probe", this.#scope.root, false);
     await this.settled();
+  }
+
+  /** Changes in flight can hide an unreadable child from a poll, and in a busy directory from every poll. */
+  #handleInconclusivePoll(): void {
+    if (!this.#storesUnreadableChildren) return;
+    if (this.#isListingDue) this.#work.add("check", this.#scope.root, false);
+    this.#isListingDue = !this.#isListingDue;
+  }
+
+  get #storesUnreadableChildren(): boolean {
+    return this.#scope.unreadable && this.#scope.minDepth > 0;
   }
 
   #end(): void {
@@ -222,9 +244,15 @@ export class CacheFeed implements Pollable {
 
   #handleEvent({ type, path }: ZnodeEvent): void {
     if (!this.#isStarted) return;
+    this.#hasEventsSincePoll = true;
     const overwritten = type === "dataChanged" ? this.#store.get(path) : undefined;
     if (overwritten !== undefined) overwrittenNodes.add(overwritten);
-    if (type === "created" || type === "deleted") this.#childEvents++;
+    if (type === "created" || type === "deleted") {
+      this.#childEvents++;
+      // The list stays watched after the last unreadable child has left, because that child may be restarting. It is
+      // released before a readable child's change costs a listing.
+      if (this.#storesUnreadableChildren && this.#store.unreadable.size === 0) this.#list.setPath(undefined);
+    }
     if (type === "resync") this.#resync();
     else if (type === "deleted" && this.#isSafeToRemove(path)) this.#store.remove(path);
     else if (isStored(this.#scope, path)) this.#work.add("read", path, false);
@@ -297,7 +325,7 @@ export class CacheFeed implements Pollable {
   async #probe(path: string): Promise<void> {
     const { root, maxDepth } = this.#scope;
     const isInScope = isStored(this.#scope, path);
-    if (isInScope && !this.#store.has(path)) return this.#work.add("read", path, false);
+    if (isInScope && !this.#store.has(path)) return this.#work.add("enter", path, false);
     const childEvents = this.#childEvents;
     const known = this.#store.countNames(path) + this.#omitted.countNames(path);
     const stat = await this.#reader.stat(path).catch((error: unknown) => this.#absenceIn(error, path));
@@ -309,9 +337,16 @@ export class CacheFeed implements Pollable {
     if (isInScope && !(hasSameAcl && this.#isStoredAs(path, stat))) this.#work.add("read", path, false);
     if (depthOf(this.#scope, path) >= maxDepth) return;
     // Each event that has arrived since the request may explain one child.
-    const isCountWrong = Math.abs(stat.numChildren - known) > this.#childEvents - childEvents;
+    const tolerance = this.#childEvents - childEvents;
+    const isCountWrong = Math.abs(stat.numChildren - known) > tolerance;
     if (isCountWrong || (path === root && this.#hasRootChangedSilently(stat))) this.#work.add("check", path, false);
-    else if (path === root) this.#lastRoot = { stat, childEvents };
+    else if (path === root && tolerance > 0) this.#handleInconclusivePoll();
+    else if (path === root) this.#recordRoot(stat, childEvents);
+  }
+
+  #recordRoot(stat: Stat | undefined, childEvents: number): void {
+    this.#lastRoot = stat && { stat, childEvents };
+    this.#isListingDue = false;
   }
 
   /** Whether the root or its ACL was replaced, or its children have changed more often than events say. */
@@ -335,7 +370,7 @@ export class CacheFeed implements Pollable {
     if (isStored(this.#scope, path) && !this.#isStoredAs(path, stat)) this.#work.add("read", path, isDeep);
     if (depth >= maxDepth) return;
     if (path === root) {
-      this.#lastRoot = stat && { stat, childEvents };
+      this.#recordRoot(stat, childEvents);
       this.#setRootUnlistable(children === undefined);
     }
     const known = new Set([...this.#store.names(path), ...this.#omitted.names(path)]);
@@ -437,15 +472,17 @@ export class CacheFeed implements Pollable {
   }
 
   /**
-   * A children cache watches the root's child list while a child is unreadable. A cache without data that includes the
-   * root watches the parent's child list if the root was unreadable when it last existed, because its successor is
-   * probably unreadable too. Polling finds the first unreadable znode.
+   * A children cache watches the root's child list while a child is unreadable, and then until the next reported
+   * creation or deletion. A cache without data that includes the root watches the parent's child list if the root was
+   * unreadable when it last existed, because its successor is probably unreadable too. Polling finds the first
+   * unreadable znode.
    */
   #updateListWatch(): void {
     const { root, minDepth, data, unreadable } = this.#scope;
     if (!unreadable || (minDepth === 0 && (data !== false || root === "/"))) return;
-    if (minDepth === 0 && !this.#store.has(root) && !this.#isClosed) return;
     const isNeeded = minDepth === 0 ? this.#store.unreadable.has(root) : this.#store.unreadable.size > 0;
+    const isUndecided = minDepth === 0 ? !this.#store.has(root) : !isNeeded;
+    if (isUndecided && !this.#isClosed) return;
     const list = minDepth === 0 ? parentPath(root) : root;
     this.#list.setPath(isNeeded && !this.#isClosed ? list : undefined);
   }

@@ -2,7 +2,7 @@ import type { Operation, Stat, WatchEventType } from "@quorate/protocol";
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import { stat } from "../../../../test/support/fake/stat.ts";
 import { cacheReader } from "../../src/cache/cache-reader.ts";
-import { openCache, type TreeCache } from "../../src/cache/znode-cache.ts";
+import { openCache, probesWhenSettling, type TreeCache } from "../../src/cache/znode-cache.ts";
 import { ClosedError, ConnectionLossError, TooLargeError } from "../../src/errors/client-errors.ts";
 import { NoAuthError, NoNodeError, NotReadOnlyError, ServerError } from "../../src/errors/server-errors.ts";
 import { WatchHub } from "../../src/watch/watch-hub.ts";
@@ -478,5 +478,68 @@ describe("pending and settled()", () => {
     const settled = cache.settled();
     await cache.close();
     expect([cache.pending, await isSettled(settled)]).toEqual([false, true]);
+  });
+});
+
+describe("a cache and znodes that the server sends no events for", () => {
+  beforeEach(() => void vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] }));
+  afterEach(() => void vi.useRealTimers());
+
+  const poll = (): void => void vi.advanceTimersByTime(5_000);
+
+  async function openChildren(tree: Tree) {
+    const options = { mode: "children", unreadable: true, [probesWhenSettling]: true } as const;
+    const opening = openCache(cacheReader(executor, sharedBy(hub)), "/r", options);
+    await settle();
+    await respondToAll(tree);
+    link.takeLog();
+    return opening;
+  }
+
+  it("lists the directory if changes are in flight at two polls in a row", async () => {
+    const cache = await openChildren({ "/r": root, "/r/a": a });
+    await dispatch("dataChanged", "/r/a");
+    poll();
+    expect(link.takeLog()).toEqual(["getData /r/a"]);
+    await dispatch("dataChanged", "/r/a");
+    poll();
+    await respondToAll({ "/r": root, "/r/a": a, "/r/b": b });
+    expect(cache.children("/r")).toEqual(["a", "b"]);
+  });
+
+  it("does not list an idle directory while the server is slow", async () => {
+    await openChildren({ "/r": root });
+    for (let i = 0; i < 4; i++) poll();
+    expect(link.takeLog()).toEqual(["exists /r"]);
+  });
+
+  it("does not list the directory if a change is in flight at every second poll", async () => {
+    const tree = { "/r": root, "/r/a": a };
+    await openChildren(tree);
+    for (let i = 0; i < 4; i++) {
+      if (i % 2 === 0) await dispatch("dataChanged", "/r/a");
+      poll();
+      await respondToAll(tree);
+    }
+    expect(link.takeLog()).not.toContain("getChildren2 /r");
+  });
+
+  it("settled() finds an unreported child although another child leaves during the probe", async () => {
+    const cache = await openChildren({ "/r": root, "/r/a": a });
+    const settling = cache.settled();
+    await settle();
+    expect(link.takeLog()).toEqual(["exists /r"]);
+    await dispatch("deleted", "/r/a");
+    await respondToAll({ "/r": root, "/r/b": b });
+    await settling;
+    expect(cache.children("/r")).toEqual(["b"]);
+  });
+
+  it("one poll finds a root together with its children", async () => {
+    const cache = await open({});
+    poll();
+    await settle();
+    await respondToAll({ "/r": root, "/r/a": a });
+    expect(cache.size).toBe(2);
   });
 });
