@@ -1,5 +1,5 @@
-import type { ChildrenCache, Client, NodeCache, Znode } from "@quorate/core";
-import { catchNoAuth, isSameBytes, joinPath, LatestValue, probesWhenSettling } from "@quorate/core/internal";
+import type { CacheChange, CachedNode, ChildrenCache, Client, NodeCache, Znode } from "@quorate/core";
+import { catchNoAuth, isSameBytes, joinPath, LatestValue, nodeName, probesWhenSettling } from "@quorate/core/internal";
 import { type CallOptions, ignoreNoNode, sortContenders, type WaitQueue } from "@quorate/core/recipe";
 import { decodeProclamation } from "./term.ts";
 
@@ -117,14 +117,20 @@ export async function* observeLeader(
   // Two caches are needed: only a children cache follows unreadable contenders without waiting for a poll.
   const options = { mode: "children", unreadable: true, signal, [probesWhenSettling]: true } as const;
   await using contenders = await client.cache(queue.directory, options);
-  const leader = new LatestValue(leaderIn(contenders, proclamation, queue));
+  let first: CachedNode | undefined;
+  const findLeader = (): Leader | undefined => {
+    first = firstIn(contenders, queue);
+    return leaderOf(first, proclamation);
+  };
+  const leader = new LatestValue(findLeader());
   const follow = async (cache: ChildrenCache | NodeCache): Promise<void> => {
-    for await (const _ of cache.changes({ signal })) {
-      if (isSame(leaderIn(contenders, proclamation, queue), leader.value)) continue;
+    for await (const change of cache.changes({ signal })) {
+      if (cache === contenders && staysFirst(first, change, contenders, queue)) continue;
+      if (isSame(findLeader(), leader.value)) continue;
       // Another contender may precede the apparent leader: one that the cache has not read yet after a new session, or
       // an unreadable one, which joins without an event.
       await contenders.settled();
-      const now = leaderIn(contenders, proclamation, queue);
+      const now = findLeader();
       if (!isSame(now, leader.value)) leader.set(now);
     }
   };
@@ -134,16 +140,28 @@ export async function* observeLeader(
   await following;
 }
 
-function leaderIn(
-  contenders: ChildrenCache,
-  proclamation: NodeCache,
-  { directory, marker }: WaitQueue,
-): Leader | undefined {
+function firstIn(contenders: ChildrenCache, { directory, marker }: WaitQueue): CachedNode | undefined {
   const [first] = sortContenders(contenders.children(directory), marker);
-  const node = first && contenders.get(joinPath(directory, first.name));
-  if (first === undefined || node === undefined) return undefined;
-  const identity = identityOf(first.name, node.unreadable === true ? "unreadable" : node);
-  return { ...identity, data: decodeProclamation(proclamation.get(directory)?.data ?? null, identity.fencingToken) };
+  return first && contenders.get(joinPath(directory, first.name));
+}
+
+/** Whether the change cannot affect the leader, so that a large election need not be sorted again. */
+function staysFirst(
+  first: CachedNode | undefined,
+  change: CacheChange,
+  contenders: ChildrenCache,
+  { marker }: WaitQueue,
+): boolean {
+  if (first === undefined || contenders.get(first.path) !== first) return false;
+  const [earlier] = sortContenders([nodeName(first.path), nodeName(change.path)], marker);
+  // The order of negative sequence numbers depends on the other contenders.
+  return earlier?.name === nodeName(first.path) && earlier.sequence >= 0;
+}
+
+function leaderOf(node: CachedNode | undefined, proclamation: NodeCache): Leader | undefined {
+  if (node === undefined) return undefined;
+  const identity = identityOf(nodeName(node.path), node.unreadable === true ? "unreadable" : node);
+  return { ...identity, data: decodeProclamation(proclamation.get()?.data ?? null, identity.fencingToken) };
 }
 
 function isSame(a: Leader | undefined, b: Leader | undefined): boolean {

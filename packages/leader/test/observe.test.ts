@@ -8,7 +8,7 @@ it("observeLeader() waits until all contenders are read, so it never reports a l
   let readOthers = (): void => {};
   const cache = {
     children: () => contenders,
-    get: (path: string) => ({ data: Buffer.from(path.slice(-1)), stat: stat({ czxid: Number(path.slice(-1)) }) }),
+    get: (path: string) => ({ path, data: Buffer.from(path.slice(-1)), stat: stat({ czxid: Number(path.slice(-1)) }) }),
     // As after a new session: one contender has been read, and the others are still pending.
     changes: async function* () {
       contenders.push("latch-0000000002");
