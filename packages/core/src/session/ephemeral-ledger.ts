@@ -17,7 +17,16 @@ interface LedgerEntry {
   readonly isConfirmed?: boolean;
   /** Whether the znode may have been deleted, although that is unproven. */
   isDisputed?: boolean;
+  /** The session's last zxid when the create was confirmed. The deletion has a higher one. */
+  readonly seenZxid?: bigint | undefined;
   onDeleted?: (() => void) | undefined;
+}
+
+/** The session's last deletion before a disconnect. Its zxid is above `afterZxid`, and at most `untilZxid`. */
+export interface LastDeletion {
+  readonly path: string;
+  readonly afterZxid: bigint;
+  readonly untilZxid: bigint;
 }
 
 const firstPollMs = 500;
@@ -47,7 +56,8 @@ export class EphemeralLedger {
   /** The ephemeral creates of each request in flight. */
   readonly #inFlight = new Set<readonly Create[]>();
   readonly #recentlyDeleted = new Set<string>();
-  #hasDeleted = false;
+  #lastDeleted: { readonly path: string; readonly afterZxid: bigint | undefined } | undefined;
+  #lastDeletion: LastDeletion | undefined;
   #isCheckDue = false;
   #settledBytes = 0;
   #inFlightBytes = 0;
@@ -77,9 +87,19 @@ export class EphemeralLedger {
     return this.#isCheckDue;
   }
 
+  /** Undefined if its zxid is unknown, or if the check that is due covers several disconnects. */
+  get lastDeletion(): LastDeletion | undefined {
+    return this.#lastDeletion;
+  }
+
   /** Records a lost connection, during which the servers may be restored. */
   disconnected(): void {
-    this.#isCheckDue = this.#hasDeleted;
+    if (this.#lastDeleted === undefined) return;
+    const { path, afterZxid } = this.#lastDeleted;
+    const untilZxid = this.#link.seenZxid;
+    const isKnown = !this.#isCheckDue && afterZxid !== undefined && untilZxid !== undefined;
+    this.#lastDeletion = isKnown ? { path, afterZxid, untilZxid } : undefined;
+    this.#isCheckDue = true;
   }
 
   /** Records that the check after a restore is complete. */
@@ -211,7 +231,7 @@ export class EphemeralLedger {
   }
 
   #rememberDeleted(path: string): void {
-    this.#hasDeleted = true;
+    this.#lastDeleted = { path, afterZxid: this.#owned.get(path)?.seenZxid };
     if (this.#link.capabilities.has("ephemerals")) return;
     const paths = this.#recentlyDeleted;
     paths.delete(path);
@@ -221,8 +241,10 @@ export class EphemeralLedger {
 
   #applied(write: Operation | MultiOperation, result: unknown): void {
     if (write.op === "delete") this.deleted(write.path);
-    else if (isEphemeralCreate(write))
-      this.#add((result as { readonly path?: string }).path ?? write.path, { isConfirmed: true });
+    else if (isEphemeralCreate(write)) {
+      const { path = write.path } = result as { readonly path?: string };
+      this.#add(path, { isConfirmed: true, seenZxid: this.#link.seenZxid });
+    }
   }
 
   #mayBeApplied(create: Create): void {
@@ -245,7 +267,7 @@ export class EphemeralLedger {
     return this.#owned.get(path);
   }
 
-  #add(path: string, state?: Pick<LedgerEntry, "isConfirmed" | "isDisputed">): void {
+  #add(path: string, state?: Pick<LedgerEntry, "isConfirmed" | "isDisputed" | "seenZxid">): void {
     const { onDeleted } = this.#owned.get(path) ?? {};
     this.#put(this.#owned, path, { bytes: ephemeralBytes(path), onDeleted, ...state });
   }

@@ -4,7 +4,10 @@ import type { Route } from "../operations/route.ts";
 import { systemRandom } from "../runtime/random.ts";
 import { joinPath, parentPath, prefixesOf } from "../znode/path.ts";
 
-export type EphemeralsLink = Pick<Route, "request" | "capabilities" | "sessionId">;
+export interface EphemeralsLink extends Pick<Route, "request" | "capabilities" | "sessionId"> {
+  /** The highest zxid that the session has seen, if the driver reports it. */
+  readonly seenZxid?: bigint | undefined;
+}
 
 /**
  * The server paths of a session's ephemeral znodes. Without `getEphemerals`, it checks only the given paths and those

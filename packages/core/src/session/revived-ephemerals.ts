@@ -6,12 +6,14 @@
  * @module
  */
 
+import type { Stat } from "@quorate/protocol";
+import { pause } from "../async/abort.ts";
 import type { Logger } from "../diagnostics/logger.ts";
 import { isTransientAcrossSessions, isTransientError } from "../errors/classify.ts";
 import { SessionExpiredError } from "../errors/client-errors.ts";
 import { BadVersionError, catchNoAuth, ignoreNoNode, NoNodeError } from "../errors/server-errors.ts";
 import type { Route } from "../operations/route.ts";
-import { parentPath } from "../znode/path.ts";
+import { isWithin, parentPath } from "../znode/path.ts";
 import { type EphemeralLedger, hasUniqueName } from "./ephemeral-ledger.ts";
 import { listSiblings } from "./list-ephemerals.ts";
 
@@ -20,6 +22,7 @@ interface ResumedSession
   extends Required<Pick<Route, "request" | "capabilities" | "sessionId" | "connected" | "backOff">> {
   /** Changes with each connection. */
   readonly info: unknown;
+  readonly signal: AbortSignal;
   readonly logger: Logger;
   readonly ephemerals: EphemeralLedger;
 }
@@ -31,9 +34,9 @@ export async function deleteRevivedEphemerals(session: ResumedSession): Promise<
   const isCurrent = (): boolean => session.connected && session.info === connection;
   for (let failures = 0; isCurrent(); failures++) {
     try {
-      const paths = (await findCandidates(session)).filter((path) => !ledger.mayOwn(path) || ledger.isDisputed(path));
-      await Promise.all(paths.map((path) => deleteIfRevived(session, path)));
-      return ledger.checked();
+      await (session.capabilities.has("ephemerals") ? checkListed(session) : checkRecentlyDeleted(session, isCurrent));
+      if (isCurrent()) ledger.checked();
+      return;
     } catch (error) {
       if (!isCurrent() || error instanceof SessionExpiredError) return;
       if (!isTransientError(error)) {
@@ -44,20 +47,104 @@ export async function deleteRevivedEphemerals(session: ResumedSession): Promise<
   }
 }
 
-/** Without `getEphemerals`, only the paths that the ledger remembers as deleted can be found. */
-async function findCandidates(session: ResumedSession): Promise<readonly string[]> {
-  if (session.capabilities.has("ephemerals")) {
-    return (await session.request({ op: "getEphemerals", prefixPath: "/" })).ephemerals;
+async function checkListed(session: ResumedSession): Promise<void> {
+  const { ephemerals } = await session.request({ op: "getEphemerals", prefixPath: "/" });
+  await deleteAmong(session, ephemerals);
+}
+
+/** The listings that a check sends together, and the pause after them, while there is no sign of a restore. */
+const directoriesPerStep = 5;
+const stepMs = 5_000;
+/** A larger ancestor is not listed, because every client of a fleet would do so. */
+const maxListedChildren = 1_000;
+
+/**
+ * Without `getEphemerals`, only the paths that the ledger remembers as deleted can be found, with one listing for each
+ * directory. All clients reconnect together, so the newest directories come first, and the others only as needed.
+ */
+async function checkRecentlyDeleted(session: ResumedSession, isCurrent: () => boolean): Promise<void> {
+  const directories = new Map<string, string[]>();
+  for (const path of session.ephemerals.recentlyDeleted) {
+    const directory = parentPath(path);
+    const paths = directories.get(directory) ?? [];
+    // Move the directory to the end.
+    directories.delete(directory);
+    directories.set(directory, paths);
+    paths.push(path);
   }
-  const deleted = [...session.ephemerals.recentlyDeleted];
-  const found = [...new Set(deleted.map(parentPath))].map(async (directory) => {
-    const paths = deleted.filter((path) => parentPath(path) === directory);
-    const listed = await catchNoAuth(listSiblings(session, paths));
-    if (listed === "unreadable") return paths;
-    const existing = new Set(listed);
-    return paths.filter((path) => existing.has(path));
+  let remaining = [...directories.keys()];
+  const checkNext = async (count: number): Promise<boolean> => {
+    const next = remaining.splice(-count);
+    const found = await Promise.all(next.map((directory) => findExisting(session, directories.get(directory) ?? [])));
+    return deleteAmong(session, found.flat());
+  };
+  const history = remaining.length > directoriesPerStep ? await compareHistory(session) : "unknown";
+  let mayBeRestored = (await checkNext(directoriesPerStep)) || history === "restored";
+  if (history === "intact" && !mayBeRestored) return;
+  remaining = await withoutMissing(session, remaining);
+  while (remaining.length > 0) {
+    if (!mayBeRestored) await pause(stepMs, session.signal);
+    if (!isCurrent()) return;
+    mayBeRestored = await checkNext(mayBeRestored ? remaining.length : directoriesPerStep);
+  }
+}
+
+/**
+ * Determines whether the servers still have the session's last deletion, and therefore all earlier ones. The deletion
+ * has raised the `pzxid` of its directory, or of an ancestor once the directory is gone. A `pzxid` that the session had
+ * not reached before the disconnect proves nothing, because that write may have followed a restore.
+ */
+async function compareHistory(session: ResumedSession): Promise<"intact" | "restored" | "unknown"> {
+  const { lastDeletion } = session.ephemerals;
+  if (lastDeletion === undefined) return "unknown";
+  const pzxid = (await nearestAncestor(session, lastDeletion.path))?.stat.pzxid;
+  if (pzxid === undefined || pzxid > lastDeletion.untilZxid) return "unknown";
+  return pzxid > lastDeletion.afterZxid ? "intact" : "restored";
+}
+
+/** The servers delete unused lock directories, so one listing above the last directory rules out most of them. */
+async function withoutMissing(session: ResumedSession, directories: string[]): Promise<string[]> {
+  const ancestor = await nearestAncestor(session, directories.at(-1) ?? "/");
+  if (ancestor === undefined || ancestor.stat.numChildren > maxListedChildren) return directories;
+  const listed = await catchNoAuth(listSiblings(session, [ancestor.child]));
+  if (listed === "unreadable") return directories;
+  const existing = new Set(listed);
+  return directories.filter((directory) => {
+    if (directory === ancestor.path || !isWithin(directory, ancestor.path)) return true;
+    let child = directory;
+    while (parentPath(child) !== ancestor.path) child = parentPath(child);
+    return existing.has(child);
   });
-  return (await Promise.all(found)).flat();
+}
+
+/** The nearest existing ancestor, and its child on the way to `start`. Undefined if it is unreadable or there is none. */
+async function nearestAncestor(
+  session: ResumedSession,
+  start: string,
+): Promise<{ readonly path: string; readonly child: string; readonly stat: Stat } | undefined> {
+  for (let child = start; child !== "/"; child = parentPath(child)) {
+    const path = parentPath(child);
+    const found = await catchNoAuth(ignoreNoNode(session.request({ op: "exists", path, watch: false })));
+    if (found === "unreadable") break;
+    if (found !== undefined) return { path, child, stat: found.stat };
+  }
+  return undefined;
+}
+
+/** @param paths znodes of one directory. All may exist if the directory is unreadable. */
+async function findExisting(session: ResumedSession, paths: readonly string[]): Promise<readonly string[]> {
+  const listed = await catchNoAuth(listSiblings(session, paths));
+  if (listed === "unreadable") return paths;
+  const existing = new Set(listed);
+  return paths.filter((path) => existing.has(path));
+}
+
+/** @returns whether any of these znodes may have been revived */
+async function deleteAmong(session: ResumedSession, existing: readonly string[]): Promise<boolean> {
+  const { ephemerals: ledger } = session;
+  const paths = existing.filter((path) => !ledger.mayOwn(path) || ledger.isDisputed(path));
+  await Promise.all(paths.map((path) => deleteIfRevived(session, path)));
+  return paths.length > 0;
 }
 
 async function deleteIfRevived(session: ResumedSession, path: string): Promise<void> {
