@@ -16,7 +16,7 @@ import { median, type Sample } from "./measure.ts";
 import { Host } from "./recipes/host.ts";
 
 /** The commit of the last release. */
-const lastRelease = "091d6ba1";
+const lastRelease = "03e80569";
 const allowedLoss = 0.1;
 
 const { values } = parseArgs({

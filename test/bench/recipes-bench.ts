@@ -1,11 +1,11 @@
 /**
  * Compares the recipes with Curator's and kazoo's on one ensemble of three servers, in alternating rounds. Also
- * measures round trips, 10,000 waiters, shards with 200 members, and failover after a crash. The scenarios named
- * "fsync" compare the lock with Redlock, etcd3 and PostgreSQL's advisory locks. Prints tables and writes
- * recipes-bench.json. Needs Docker or a local ZooKeeper. The other libraries are skipped without a JDK and Debian's
- * libcurator-recipes-java, python3-kazoo, redis-server, etcd-server and postgresql. `QUORATE_CONNECT` selects a running
- * ensemble, whose servers are assigned to the clients round-robin. "fsync" and "failover" always start their own
- * servers.
+ * measures round trips, 10,000 waiters, shards with 200 members, the traffic of a fleet's watchers, and failover after
+ * a crash. The scenarios named "fsync" compare the lock with Redlock, etcd3 and PostgreSQL's advisory locks. Prints
+ * tables and writes recipes-bench.json. Needs Docker or a local ZooKeeper. The other libraries are skipped without a
+ * JDK and Debian's libcurator-recipes-java, python3-kazoo, redis-server, etcd-server and postgresql. `QUORATE_CONNECT`
+ * selects a running ensemble, whose servers are assigned to the clients round-robin. "fsync" and "failover" always
+ * start their own servers.
  *
  *     npm run bench:recipes [-- --rounds 5] [--only <part of a scenario's name>]... [--without <library>]...
  */
@@ -16,6 +16,7 @@ import { ZooKeeperEnsemble } from "@quorate/testing";
 import { compare, type Result, resultTable, verdictsOf, verdictTable } from "./recipes/compare.ts";
 import { DurableServers } from "./recipes/durable-servers.ts";
 import { failoverTable, measureFailover } from "./recipes/failover.ts";
+import { countFleetTraffic, fleetScenarios, fleetTable } from "./recipes/fleet.ts";
 import type { LibraryName } from "./recipes/hosts.ts";
 import { instanceTable, measureInstances } from "./recipes/instances.ts";
 import { countRoundTrips, roundTripTable } from "./recipes/round-trips.ts";
@@ -54,11 +55,14 @@ async function measureOn(servers: string): Promise<object> {
   if (instances !== undefined) console.log(`\n${instanceTable(instances)}`);
   const shards = isChosen("shards") ? await measureShards({ servers, base: `${base}-shards`, rounds, isCompared }) : [];
   if (shards.length > 0) console.log(`\n${shardTable(shards)}`);
-  return { verdicts, results, roundTrips, waiters, lines, instances, shards };
+  const fleet = await countFleetTraffic({ server, base: `${base}-fleet`, isChosen, isCompared });
+  if (fleet.length > 0) console.log(`\n${fleetTable(fleet)}`);
+  return { verdicts, results, roundTrips, waiters, lines, instances, shards, fleet };
 }
 
 async function measureOnEnsemble(): Promise<object> {
-  if (chosen.length === 0 && !["round trips", "waiters", "instances", "shards"].some(isChosen)) return {};
+  if (chosen.length === 0 && !["round trips", "waiters", "instances", "shards", ...fleetScenarios].some(isChosen))
+    return {};
   if (env["QUORATE_CONNECT"] !== undefined) return measureOn(env["QUORATE_CONNECT"]);
   await using ensemble = await ZooKeeperEnsemble.start({ nodes: 3, tickTimeMs: 2000 });
   const leader = await ensemble.leader();

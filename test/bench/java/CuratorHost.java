@@ -55,6 +55,9 @@ public final class CuratorHost {
             case "views" -> CuratorViews.views(servers, base, numbers[0], numbers[1]);
             case "arrivals" -> CuratorViews.arrivals(servers, base, numbers[0]);
             case "fanOut" -> CuratorViews.fanOut(servers, base, numbers[0], numbers[1]);
+            case "cache" -> CuratorFleet.cache(servers, base, numbers[0], numbers[1] == 1);
+            case "stopWatcher" -> CuratorFleet.stopWatcher(numbers[0]);
+            case "viewSizes" -> CuratorFleet.viewSizes();
             case "increments" -> CuratorSync.increments(servers, base, numbers[0], numbers[1], numbers[2]);
             case "queued" -> CuratorSync.queued(servers, base, numbers[0], numbers[1], numbers[2], numbers[3], numbers[4] == 1);
             case "distributed" -> CuratorSync.distributed(servers, base, numbers[0], numbers[1], numbers[2], numbers[3], numbers[4]);
@@ -113,22 +116,24 @@ public final class CuratorHost {
     }
 
     static CuratorFramework client(String servers, int index) {
-        return CLIENTS.computeIfAbsent(servers + " " + index, key -> {
-            String[] all = servers.split(",");
-            CuratorFramework client = CuratorFrameworkFactory.builder()
-                .connectString(all[index % all.length])
-                .sessionTimeoutMs(30_000)
-                .retryPolicy(new ExponentialBackoffRetry(100, 3))
-                .ensembleTracker(false)
-                .build();
-            client.start();
-            try {
-                if (!client.blockUntilConnected(20, TimeUnit.SECONDS)) throw new IllegalStateException("not connected");
-            } catch (InterruptedException interrupted) {
-                throw new IllegalStateException(interrupted);
-            }
-            return client;
-        });
+        String[] all = servers.split(",");
+        return CLIENTS.computeIfAbsent(servers + " " + index, key -> connect(all[index % all.length]));
+    }
+
+    static CuratorFramework connect(String server) {
+        CuratorFramework client = CuratorFrameworkFactory.builder()
+            .connectString(server)
+            .sessionTimeoutMs(30_000)
+            .retryPolicy(new ExponentialBackoffRetry(100, 3))
+            .ensembleTracker(false)
+            .build();
+        client.start();
+        try {
+            if (!client.blockUntilConnected(20, TimeUnit.SECONDS)) throw new IllegalStateException("not connected");
+        } catch (InterruptedException interrupted) {
+            throw new IllegalStateException(interrupted);
+        }
+        return client;
     }
 
     private static InterProcessMutex mutex(String servers, int client, String path) {

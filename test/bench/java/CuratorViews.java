@@ -106,7 +106,7 @@ final class CuratorViews {
         return result;
     }
 
-    private static ServiceDiscovery<Void> discovery(CuratorFramework client, String base) throws Exception {
+    static ServiceDiscovery<Void> discovery(CuratorFramework client, String base) throws Exception {
         ServiceDiscovery<Void> discovery =
             ServiceDiscoveryBuilder.builder(Void.class).client(client).basePath(base).build();
         discovery.start();

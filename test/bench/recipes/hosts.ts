@@ -30,7 +30,7 @@ async function otherLocksHost(name: LibraryName): Promise<Host<LibraryName>> {
 async function compileCuratorHost(): Promise<string> {
   const classes = await mkdtemp(join(tmpdir(), "quorate-bench-"));
   process.once("exit", () => rmSync(classes, { recursive: true, force: true }));
-  const sources = ["CuratorConsumer", "CuratorHost", "CuratorSync", "CuratorViews"].map((name) =>
+  const sources = ["CuratorConsumer", "CuratorFleet", "CuratorHost", "CuratorSync", "CuratorViews"].map((name) =>
     here(`../java/${name}.java`),
   );
   await promisify(execFile)("javac", ["-d", classes, "-cp", curatorJars, ...sources]);

@@ -6,6 +6,7 @@ import type { Client } from "@quorate/core";
 import { LeaderLatch, type Term } from "@quorate/leader";
 import { Mutex } from "@quorate/lock";
 import { clientOf, clientsOf, inLanes, measured, pause } from "./quorate-clients.ts";
+import { fleetCommands } from "./quorate-fleet.ts";
 import { share } from "./quorate-shards.ts";
 import { distributed, drained, increments, queued } from "./quorate-sync.ts";
 import { arrivals, fanOut, views } from "./quorate-views.ts";
@@ -76,4 +77,16 @@ async function handOvers(servers: string, base: string, count: number): Promise<
   return result;
 }
 
-await serveCommands({ cycles, handOvers, views, arrivals, fanOut, increments, queued, distributed, drained, share });
+await serveCommands({
+  cycles,
+  handOvers,
+  views,
+  arrivals,
+  fanOut,
+  increments,
+  queued,
+  distributed,
+  drained,
+  share,
+  ...fleetCommands,
+});
