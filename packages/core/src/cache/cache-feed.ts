@@ -18,6 +18,7 @@ import {
   NodeStore,
   overwrittenNodes,
 } from "./cached-node.ts";
+import { ChildCounts, hasSameChildren, type Mark } from "./child-counts.ts";
 import { ListWatch } from "./list-watch.ts";
 import { WorkQueue } from "./work-queue.ts";
 
@@ -29,6 +30,9 @@ const concurrency = 512;
  * is cheaper than a request of its own.
  */
 const maxRereadBytes = 2048;
+
+/** A shorter listing costs less than the round trip that could avoid it. */
+const maxCheapChildren = 32;
 
 /** Thrown by a task that must be retried together with a failed one. */
 const postponed = new Error("the parent znode has not been read yet");
@@ -86,10 +90,7 @@ export class CacheFeed implements Pollable {
   /** Whether the ACL forbids listing the root. */
   #isRootUnlistable = false;
   #hasWarned = false;
-  /** The number of `created` and `deleted` events so far. */
-  #childEvents = 0;
-  /** The root's stat at its last listing or conclusive probe, and `#childEvents` when that request was sent. */
-  #lastRoot: { readonly stat: Stat; readonly childEvents: number } | undefined;
+  readonly #counts = new ChildCounts();
   /** Whether the next inconclusive poll of the root has to list it. */
   #isListingDue = false;
   #hasEventsSincePoll = false;
@@ -248,7 +249,7 @@ export class CacheFeed implements Pollable {
     const overwritten = type === "dataChanged" ? this.#store.get(path) : undefined;
     if (overwritten !== undefined) overwrittenNodes.add(overwritten);
     if (type === "created" || type === "deleted") {
-      this.#childEvents++;
+      this.#counts.count(type, depthOf(this.#scope, path) === 1);
       // The list stays watched after the last unreadable child has left, because that child may be restarting. It is
       // released before a readable child's change costs a listing.
       if (this.#storesUnreadableChildren && this.#store.unreadable.size === 0) this.#list.setPath(undefined);
@@ -326,8 +327,7 @@ export class CacheFeed implements Pollable {
     const { root, maxDepth } = this.#scope;
     const isInScope = isStored(this.#scope, path);
     if (isInScope && !this.#store.has(path)) return this.#work.add("enter", path, false);
-    const childEvents = this.#childEvents;
-    const known = this.#store.countNames(path) + this.#omitted.countNames(path);
+    const [sent, known] = [this.#counts.mark(), this.#countKnown(path)];
     const stat = await this.#reader.stat(path).catch((error: unknown) => this.#absenceIn(error, path));
     if (typeof stat === "string") {
       if (isInScope || known > 0 || stat === "unreadable") this.#work.add("check", path, false);
@@ -336,32 +336,45 @@ export class CacheFeed implements Pollable {
     const hasSameAcl = stat.aversion === this.#store.get(path)?.stat.aversion;
     if (isInScope && !(hasSameAcl && this.#isStoredAs(path, stat))) this.#work.add("read", path, false);
     if (depthOf(this.#scope, path) >= maxDepth) return;
-    // Each event that has arrived since the request may explain one child.
-    const tolerance = this.#childEvents - childEvents;
-    const isCountWrong = Math.abs(stat.numChildren - known) > tolerance;
-    if (isCountWrong || (path === root && this.#hasRootChangedSilently(stat))) this.#work.add("check", path, false);
-    else if (path === root && tolerance > 0) this.#handleInconclusivePoll();
-    else if (path === root) this.#recordRoot(stat, childEvents);
+    const isRoot = path === root;
+    if (this.#counts.differs(stat, known, sent) || (isRoot && this.#counts.hasRootChangedSilently(stat))) {
+      return this.#work.add("check", path, false);
+    }
+    if (!isRoot) return;
+    if (this.#counts.explainsRoot(stat, known, sent)) this.#recordRoot(stat, sent);
+    else this.#handleInconclusivePoll();
   }
 
-  #recordRoot(stat: Stat | undefined, childEvents: number): void {
-    this.#lastRoot = stat && { stat, childEvents };
+  #countKnown(path: string): number {
+    return this.#store.countNames(path) + this.#omitted.countNames(path);
+  }
+
+  #knownNames(path: string): string[] {
+    return [...this.#store.names(path), ...this.#omitted.names(path)];
+  }
+
+  /** Lists the root, unless it is large and, after a gap, its stat proves that its children are the known ones. */
+  async #listRoot(): Promise<{ stat: Stat; children: readonly string[] }> {
+    const { root } = this.#scope;
+    const last = this.#counts.rootStat;
+    if (!this.#isComplete && last !== undefined && last.numChildren > maxCheapChildren) {
+      const stat = await this.#reader.stat(root);
+      const isSame = hasSameChildren(stat, last) && stat.numChildren === this.#countKnown(root);
+      if (isSame) return { stat, children: this.#knownNames(root) };
+    }
+    return this.#reader.list(root);
+  }
+
+  #recordRoot(stat: Stat | undefined, sent: Mark): void {
+    this.#counts.recordRoot(stat, sent);
     this.#isListingDue = false;
-  }
-
-  /** Whether the root or its ACL was replaced, or its children have changed more often than events say. */
-  #hasRootChangedSilently({ czxid, aversion, cversion }: Stat): boolean {
-    if (this.#lastRoot === undefined) return true;
-    const { stat, childEvents } = this.#lastRoot;
-    const unreported = cversion - stat.cversion - (this.#childEvents - childEvents);
-    return czxid !== stat.czxid || aversion !== stat.aversion || unreported > 0;
   }
 
   /** Schedules a separate read for each difference found. */
   async #compare(path: string, isDeep: boolean): Promise<void> {
     const { root, maxDepth } = this.#scope;
     const depth = depthOf(this.#scope, path);
-    const childEvents = this.#childEvents;
+    const sent = this.#counts.mark();
     const { stat, children } = await this.#inspect(path, depth);
     if (this.#isClosed) return;
     // The ACL may have changed since the znode was read. If the next read succeeds, the children are listed again.
@@ -370,10 +383,10 @@ export class CacheFeed implements Pollable {
     if (isStored(this.#scope, path) && !this.#isStoredAs(path, stat)) this.#work.add("read", path, isDeep);
     if (depth >= maxDepth) return;
     if (path === root) {
-      this.#recordRoot(stat, childEvents);
+      this.#recordRoot(stat, sent);
       this.#setRootUnlistable(children === undefined);
     }
-    const known = new Set([...this.#store.names(path), ...this.#omitted.names(path)]);
+    const known = new Set(this.#knownNames(path));
     // If the ACL forbids listing, check the known children instead.
     const present = new Set(children ?? known);
     for (const name of known) {
@@ -403,7 +416,7 @@ export class CacheFeed implements Pollable {
         const { stat } = await this.#reader.get(path);
         return { stat, children: needsChildren && stat.numChildren > 0 ? await this.#reader.children(path) : [] };
       }
-      if (needsChildren) return await this.#reader.list(path);
+      if (needsChildren) return await (depth === 0 ? this.#listRoot() : this.#reader.list(path));
       // The store has nothing to compare with, so the znode needs a read anyway.
       if (stored === undefined) return { children: [] };
       return { stat: await this.#reader.stat(path), children: [] };

@@ -248,6 +248,21 @@ describe("a tree cache after a reconnect", () => {
     expect(link.takeLog()).toEqual(["sync /r", "getChildren2 /r", "exists /r/large", "multiRead /r/a /r/b"]);
   });
 
+  it("lists a large root only if a child was created or deleted", async () => {
+    const tree: Tree = { "/r": root };
+    for (let i = 0; i < 40; i++) tree[`/r/${i}`] = a;
+    const listings = async (now: Tree): Promise<string[]> => {
+      await reconnect();
+      await respondToAll(now);
+      return link.takeLog().filter((request) => request.startsWith("getChildren"));
+    };
+    await open(tree);
+    expect(await listings(tree)).toEqual([]);
+    const { "/r/0": _, ...rest } = tree;
+    expect(await listings({ ...rest, "/r": { ...root, pzxid: 9n }, "/r/new": b })).toEqual(["getChildren2 /r"]);
+    expect(seen.toSorted()).toEqual(["added /r/new 3", "removed /r/0 2"]);
+  });
+
   it("picks up restored data at the next poll if a read-only server rejected the sync", async () => {
     vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
     onTestFinished(() => void vi.useRealTimers());
