@@ -7,8 +7,7 @@ const context = { op: "znodePath" };
  * distinct strings give distinct paths. The template's own text is not encoded.
  *
  * A value is encoded as by `encodeURIComponent()`. Where that gives no valid component, an empty component becomes `%`,
- * `.` and `..` become `%2E` and `%2E%2E`, a lone surrogate becomes `%uD800` or the like, and the reserved `/zookeeper`
- * becomes `/%7Aookeeper`.
+ * `.` and `..` become `%2E` and `%2E%2E`, and a lone surrogate becomes `%uD800` or the like.
  *
  * Separate several values with a character that is encoded inside a value, such as `/` or `:`. With `${a}-${b}`, the
  * pairs ("x-y", "z") and ("x", "y-z") give the same path.
@@ -55,9 +54,8 @@ function encodeValue(value: unknown): string {
     .join("");
 }
 
-/** No other key has these encodings, because `encodeURIComponent()` never writes a bare `%`, `%2E` or `%7A`. */
+/** No other key has these encodings, because `encodeURIComponent()` never writes a bare `%` or `%2E`. */
 function escapeLastComponent(path: string): string {
-  if (path === "/zookeeper") return "/%7Aookeeper";
   const start = path.lastIndexOf("/") + 1;
   const component = path.slice(start);
   if (component === "") return `${path}%`;

@@ -40,9 +40,8 @@ describe("znodePath", () => {
     ]);
   });
 
-  it("keeps a key out of the reserved /zookeeper", () => {
-    expect(znodePath`/${"zookeeper"}/config`).toBe("/%7Aookeeper/config");
-    expect(znodePath`/zoo${"keeper"}`).toBe("/%7Aookeeper");
+  it("encodes a key in the same way after a base path as inside the template", () => {
+    expect(`/locks${znodePath`/${"zookeeper"}`}`).toBe(znodePath`/locks/${"zookeeper"}`);
   });
 
   it("does not change the template's own components", () => {
@@ -66,23 +65,7 @@ describe("znodePath", () => {
   });
 });
 
-const pieces = [
-  "",
-  ".",
-  "/",
-  "%",
-  "2E",
-  "%2E",
-  "u",
-  "D800",
-  "%7A",
-  "ookeeper",
-  "z",
-  "\0",
-  "\ud800",
-  "\udc00",
-  "\uffff",
-];
+const pieces = ["", ".", "/", "%", "2E", "%2E", "u", "D800", "zookeeper", "\0", "\ud800", "\udc00", "\uffff"];
 const key = fc.oneof(
   fc.array(fc.constantFrom(...pieces), { maxLength: 3 }).map((parts) => parts.join("")),
   fc.string({ unit: "binary", maxLength: 4 }),
@@ -114,7 +97,7 @@ it.each<[string, (tag: Tag, a: string, b: string) => string, (a: string, b: stri
       } catch {
         return;
       }
-      if (!/^\/(zookeeper(\/|$)|$)/.test(plain)) expect(path).toBe(plain);
+      if (plain !== "/") expect(path).toBe(plain);
     });
     fc.assert(property, { seed: 1, numRuns: 2_000 });
   },
