@@ -111,6 +111,13 @@ describe("the dispatcher's views", () => {
     expect(await get("name-0")).toBe("a");
   });
 
+  test("are limited to 512 idle services, however recently they were used", async () => {
+    const open = trackViews();
+    await Promise.all(names(520).map(register));
+    for (const name of names(520)) expect(await get(name)).toBe("a");
+    await eventually(() => expect(open()).toEqual(names(520).slice(8)));
+  });
+
   test("write no snapshot file for a name that does not exist", async () => {
     const directory = await mkdtemp(join(tmpdir(), "quorate-dispatcher-"));
     onTestFinished(() => rm(directory, { recursive: true }));

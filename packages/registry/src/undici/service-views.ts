@@ -4,11 +4,10 @@ import type { ServiceInstance } from "../entry/service-instance.ts";
 
 /** The limit on idle views without instances. Callers can request any number of names that do not exist. */
 const maxEmptyViews = 64;
-/**
- * The limit on idle views with instances. It spares those that were used within `minIdleMs`, so a gateway to more
- * services does not discover one for each request, and the stale ones, which could not be discovered again.
- */
-const maxIdleViews = 128;
+/** The limit on idle views with instances. Stale views are spared, because they could not be discovered again. */
+const maxIdleViews = 512;
+/** A lower limit, which also spares the views that were used within `minIdleMs`. */
+const keptIdleViews = 128;
 const minIdleMs = 60_000;
 
 export interface ServiceViewsOptions {
@@ -113,24 +112,29 @@ export class ServiceViews {
       if (hasInstances(oldest)) this.#idle.add(oldest);
       else this.#drop(oldest);
     }
+    this.#trim(maxIdleViews, view.idleSince);
     this.#scheduleSweep();
   }
 
   #scheduleSweep(): void {
-    if (this.#idle.size <= maxIdleViews || this.#timer !== undefined) return;
+    if (this.#idle.size <= keptIdleViews || this.#timer !== undefined) return;
     this.#timer = inBackground(() => timers.setTimeout(() => this.#sweep(), minIdleMs));
     this.#timer.unref();
   }
 
   #sweep(): void {
     this.#timer = undefined;
-    const cutoff = timers.performance.now() - minIdleMs;
+    this.#trim(keptIdleViews, timers.performance.now() - minIdleMs);
+    this.#scheduleSweep();
+  }
+
+  /** Drops the idle views above `limit` that were last used at `cutoff` or earlier. */
+  #trim(limit: number, cutoff: number): void {
     for (const view of this.#idle) {
-      if (this.#idle.size <= maxIdleViews) break;
+      if (this.#idle.size <= limit) break;
       const isFallback = view.service?.stale === true && !view.service.closed;
       if (view.idleSince <= cutoff && !isFallback) this.#drop(view);
     }
-    this.#scheduleSweep();
   }
 
   #drop(view: View): void {
