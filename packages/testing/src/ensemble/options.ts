@@ -40,7 +40,7 @@ export interface EnsembleOptions {
   readonly image?: string;
   /**
    * An unpacked Apache ZooKeeper for the process provider, with its jars in `lib`; default
-   * `process.env.ZOOKEEPER_HOME`, otherwise Debian's package. If it is set, `"auto"` selects processes and `"docker"`
+   * `process.env.ZOOKEEPER_HOME`, otherwise Debian's package. With this option, `"auto"` selects processes and `"docker"`
    * is rejected.
    */
   readonly zookeeperHome?: string;
