@@ -93,6 +93,8 @@ export class CacheFeed implements Pollable {
   readonly #counts = new ChildCounts();
   /** Whether the next inconclusive poll of the root has to list it. */
   #isListingDue = false;
+  /** Whether the known children have replaced the root's listing in the last comparison. */
+  #isListingSkipped = false;
   #hasEventsSincePoll = false;
   readonly #unreadablePaths = new RoundRobin(() => this.unreadable);
   readonly #storedPaths = new RoundRobin(() => this.#store.paths());
@@ -353,14 +355,15 @@ export class CacheFeed implements Pollable {
     return [...this.#store.names(path), ...this.#omitted.names(path)];
   }
 
-  /** Lists the root, unless it is large and, after a gap, its stat proves that its children are the known ones. */
+  /** Lists the root, unless it is large and, after a gap, its stat shows no change of its children. */
   async #listRoot(): Promise<{ stat: Stat; children: readonly string[] }> {
     const { root } = this.#scope;
     const last = this.#counts.rootStat;
+    this.#isListingSkipped = false;
     if (!this.#isComplete && last !== undefined && last.numChildren > maxCheapChildren) {
       const stat = await this.#reader.stat(root);
-      const isSame = hasSameChildren(stat, last) && stat.numChildren === this.#countKnown(root);
-      if (isSame) return { stat, children: this.#knownNames(root) };
+      this.#isListingSkipped = hasSameChildren(stat, last) && stat.numChildren === this.#countKnown(root);
+      if (this.#isListingSkipped) return { stat, children: this.#knownNames(root) };
     }
     return this.#reader.list(root);
   }
@@ -431,6 +434,11 @@ export class CacheFeed implements Pollable {
     if (found === "missing") {
       this.#store.remove(path);
       this.#omitted.remove(path);
+      if (isRound && this.#isListingSkipped) {
+        // The root has as many children as were known, so another child may exist instead, as after a restore.
+        this.#counts.recordRoot(undefined, this.#counts.mark());
+        this.#work.add("check", this.#scope.root, true);
+      }
     } else {
       const parent = parentPath(path);
       const isAwaited = this.#work.has("read", parent) || this.#work.has("enter", parent);
