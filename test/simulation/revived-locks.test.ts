@@ -35,6 +35,41 @@ describe("on 3.5, a client that has used 1,200 locks", () => {
       expect((await reconnect("30s")).requests).toBeLessThan(25);
     }));
 
+  it.for([
+    { condition: "the same locks", prefix: "", elections: 0 },
+    { condition: "the same locks during two elections", prefix: "", elections: 2 },
+    { condition: "1,200 other locks during an election", prefix: "other-", elections: 1 },
+  ])("sends few requests in total if another client uses $condition", ({ prefix, elections }) =>
+    simulate({ seed: 1 }, async (world) => {
+      const { ensemble, meter } = await afterManyLocks(world);
+      const other = await connect(ensemble.connectString);
+      const use = (key: number) => new Mutex(other, `/locks/${prefix}${key}`).run(() => {});
+      await other.create("/locks/other", "", { parents: true });
+      const transaction = other.transaction();
+      for (let key = 0; key < 1_200; key++) transaction.create(`/locks/${prefix}${key}`);
+      await transaction.commit();
+      const idle = await meter.measure(() => world.run("600s"));
+      for (let key = 1_190; key < 1_200; key++) await use(key);
+      const { requests } = await meter.measure(async () => {
+        for (let count = 0; count < Math.max(elections, 1); count++) {
+          meter.dropConnections();
+          meter.isOffline = true;
+          if (elections > 0)
+            for (const member of ensemble.members) {
+              member.stop();
+              member.start();
+            }
+          await world.run("2s");
+          for (let key = 1_195; key < 1_200; key++) await use(key);
+          meter.isOffline = false;
+          await world.run("3s");
+        }
+        await world.run("600s");
+      });
+      expect(requests - idle.requests).toBeLessThan(50);
+    }),
+  );
+
   it("deletes an old lock's znode immediately if the servers show that they were restored", () =>
     simulate({ seed: 1 }, async (world) => {
       const { ensemble, backup, revived } = await afterManyLocks(world);
@@ -50,7 +85,7 @@ describe("on 3.5, a client that has used 1,200 locks", () => {
       ensemble.restore(backup);
       // Too many directories to list them.
       const transaction = (await connect(ensemble.connectString)).transaction();
-      for (let key = 0; key < 1_000; key++) transaction.create(`/locks/other-${key}`);
+      for (let key = 0; key < 5_000; key++) transaction.create(`/locks/other-${key}`);
       await transaction.commit();
       meter.isOffline = false;
       expect((await meter.measure(() => world.run("30s"))).requests).toBeLessThan(60);

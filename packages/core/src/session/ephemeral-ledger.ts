@@ -87,7 +87,7 @@ export class EphemeralLedger {
     return this.#isCheckDue;
   }
 
-  /** Undefined if its zxid is unknown, or if the check that is due covers several disconnects. */
+  /** Undefined if its zxid is unknown, or if it followed a disconnect whose check is still due. */
   get lastDeletion(): LastDeletion | undefined {
     return this.#lastDeletion;
   }
@@ -96,6 +96,8 @@ export class EphemeralLedger {
   disconnected(): void {
     if (this.#lastDeleted === undefined) return;
     const { path, afterZxid } = this.#lastDeleted;
+    // An interrupted check continues with its own zxids: newer ones may have followed a restore.
+    if (this.#isCheckDue && this.#lastDeletion?.path === path && this.#lastDeletion.afterZxid === afterZxid) return;
     const untilZxid = this.#link.seenZxid;
     const isKnown = !this.#isCheckDue && afterZxid !== undefined && untilZxid !== undefined;
     this.#lastDeletion = isKnown ? { path, afterZxid, untilZxid } : undefined;

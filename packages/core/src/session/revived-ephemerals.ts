@@ -13,7 +13,7 @@ import { isTransientAcrossSessions, isTransientError } from "../errors/classify.
 import { SessionExpiredError } from "../errors/client-errors.ts";
 import { BadVersionError, catchNoAuth, ignoreNoNode, NoNodeError } from "../errors/server-errors.ts";
 import type { Route } from "../operations/route.ts";
-import { isWithin, parentPath } from "../znode/path.ts";
+import { isWithin, joinPath, parentPath } from "../znode/path.ts";
 import { type EphemeralLedger, hasUniqueName } from "./ephemeral-ledger.ts";
 import { listSiblings } from "./list-ephemerals.ts";
 
@@ -56,7 +56,7 @@ async function checkListed(session: ResumedSession): Promise<void> {
 const directoriesPerStep = 5;
 const stepMs = 5_000;
 /** A larger ancestor is not listed, because every client of a fleet would do so. */
-const maxListedChildren = 1_000;
+const maxListedChildren = 5_000;
 
 /**
  * Without `getEphemerals`, only the paths that the ledger remembers as deleted can be found, with one listing for each
@@ -73,33 +73,48 @@ async function checkRecentlyDeleted(session: ResumedSession, isCurrent: () => bo
     paths.push(path);
   }
   let remaining = [...directories.keys()];
-  const checkNext = async (count: number): Promise<boolean> => {
+  let history = remaining.length > directoriesPerStep ? await compareHistory(session) : "unknown";
+  const checkNext = async (count: number): Promise<void> => {
     const next = remaining.splice(-count);
-    const found = await Promise.all(next.map((directory) => findExisting(session, directories.get(directory) ?? [])));
-    return deleteAmong(session, found.flat());
+    const found = await Promise.all(next.map((path) => findExisting(session, path, directories.get(path) ?? [])));
+    const existing = found.flatMap(({ paths }) => paths);
+    if (await deleteAmong(session, existing)) history = "restored";
+    // Any write between the last deletion and the disconnect shows that the servers have that deletion.
+    else if (history === "unknown" && found.some(({ pzxid }) => historyAt(session, pzxid) === "intact")) {
+      history = "intact";
+    }
   };
-  const history = remaining.length > directoriesPerStep ? await compareHistory(session) : "unknown";
-  let mayBeRestored = (await checkNext(directoriesPerStep)) || history === "restored";
-  if (history === "intact" && !mayBeRestored) return;
-  remaining = await withoutMissing(session, remaining);
-  while (remaining.length > 0) {
-    if (!mayBeRestored) await pause(stepMs, session.signal);
+  await checkNext(directoriesPerStep);
+  if (history !== "intact") remaining = await withoutMissing(session, remaining);
+  while (history !== "intact" && remaining.length > 0) {
+    if (history === "unknown") await pause(stepMs, session.signal);
     if (!isCurrent()) return;
-    mayBeRestored = await checkNext(mayBeRestored ? remaining.length : directoriesPerStep);
+    await checkNext(history === "unknown" ? directoriesPerStep : remaining.length);
   }
 }
 
+type History = "intact" | "restored" | "unknown";
+
 /**
  * Determines whether the servers still have the session's last deletion, and therefore all earlier ones. The deletion
- * has raised the `pzxid` of its directory, or of an ancestor once the directory is gone. A `pzxid` that the session had
- * not reached before the disconnect proves nothing, because that write may have followed a restore.
+ * has raised the `pzxid` of its directory, or of an ancestor once the directory is gone.
  */
-async function compareHistory(session: ResumedSession): Promise<"intact" | "restored" | "unknown"> {
+async function compareHistory(session: ResumedSession): Promise<History> {
   const { lastDeletion } = session.ephemerals;
   if (lastDeletion === undefined) return "unknown";
-  const pzxid = (await nearestAncestor(session, lastDeletion.path))?.stat.pzxid;
-  if (pzxid === undefined || pzxid > lastDeletion.untilZxid) return "unknown";
-  return pzxid > lastDeletion.afterZxid ? "intact" : "restored";
+  return historyAt(session, (await nearestAncestor(session, lastDeletion.path))?.stat.pzxid);
+}
+
+/**
+ * A write after the disconnect proves nothing, because it may have followed a restore. An idle session sees no zxids, but
+ * a restored ensemble starts a new epoch, so the rest of the last known epoch counts too. A standalone server has none.
+ */
+function historyAt({ ephemerals: { lastDeletion } }: ResumedSession, pzxid: bigint | undefined): History {
+  if (lastDeletion === undefined || pzxid === undefined) return "unknown";
+  const { afterZxid, untilZxid } = lastDeletion;
+  const epoch = untilZxid >> 32n;
+  if (epoch === 0n ? pzxid > untilZxid : pzxid >> 32n > epoch) return "unknown";
+  return pzxid > afterZxid ? "intact" : "restored";
 }
 
 /** The servers delete unused lock directories, so one listing above the last directory rules out most of them. */
@@ -131,12 +146,18 @@ async function nearestAncestor(
   return undefined;
 }
 
-/** @param paths znodes of one directory. All may exist if the directory is unreadable. */
-async function findExisting(session: ResumedSession, paths: readonly string[]): Promise<readonly string[]> {
-  const listed = await catchNoAuth(listSiblings(session, paths));
-  if (listed === "unreadable") return paths;
-  const existing = new Set(listed);
-  return paths.filter((path) => existing.has(path));
+/** @param paths znodes of the directory. All may exist if the directory is unreadable. */
+async function findExisting(
+  session: ResumedSession,
+  directory: string,
+  paths: readonly string[],
+): Promise<{ readonly paths: readonly string[]; readonly pzxid?: bigint | undefined }> {
+  const listed = await catchNoAuth(
+    ignoreNoNode(session.request({ op: "getChildren2", path: directory, watch: false })),
+  );
+  if (listed === "unreadable") return { paths };
+  const existing = new Set(listed?.children.map((name) => joinPath(directory, name)));
+  return { paths: paths.filter((path) => existing.has(path)), pzxid: listed?.stat.pzxid };
 }
 
 /** @returns whether any of these znodes may have been revived */

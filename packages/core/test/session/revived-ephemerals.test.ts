@@ -404,7 +404,7 @@ describe("without getEphemerals, the check after a reconnect", () => {
     await release(opened, "/d/b");
     opened.tree.delete("/d");
     await check(opened);
-    expect([opened.session.log, opened.logs]).toEqual([["getChildren /d"], []]);
+    expect([opened.session.log, opened.logs]).toEqual([["getChildren2 /d"], []]);
   });
 
   it("finds the 1,000 paths that were released last", async () => {
