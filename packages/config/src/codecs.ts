@@ -10,7 +10,7 @@ import { json } from "./editing/json.ts";
 import { propertiesSyntax } from "./editing/properties.ts";
 import type { Syntax } from "./editing/syntax.ts";
 import { tomlSyntax } from "./editing/toml.ts";
-import { yamlSyntax, yamlValue } from "./editing/yaml.ts";
+import { roundedInYaml, yamlSyntax, yamlValue } from "./editing/yaml.ts";
 import { MissingPackageError } from "./errors.ts";
 import { assertPropertiesWithinLimits } from "./limits/properties.ts";
 import { assertTomlWithinLimits } from "./limits/toml.ts";
@@ -75,6 +75,7 @@ const parsedCodecs: Readonly<Record<ParsedCodecName, () => Promise<LoadedCodec &
       acceptsEmpty: false,
       decode: (data) => yamlValue(yaml, utf8(data)),
       encode: (value) => yaml.stringify(value),
+      roundedIntegers: (text) => roundedInYaml(yaml, text),
       syntax: yamlSyntax(yaml),
     };
   },

@@ -137,6 +137,7 @@ export class ConfigTree<Value = TreeValue> implements AsyncDisposable {
     const live: LiveConfig<TreeValue, TreeOrigin> = new LiveConfig<TreeValue, TreeOrigin>({
       client,
       binding: { kind: "tree", paths, codec: format.codec.name },
+      codec: format.codec,
       snapshotFile: options.snapshotFile,
       openCaches: (common) => openAll(client, paths, common),
       needsSettled: true,

@@ -113,6 +113,7 @@ export class ConfigWatcher<Value = unknown, Input = Value> implements AsyncDispo
     const live: LiveConfig<unknown, NodeOrigin> = new LiveConfig<unknown, NodeOrigin>({
       client,
       binding: { kind: "node", paths: [path], codec: format.codec.name },
+      codec: format.codec,
       snapshotFile,
       openCaches: (common) =>
         Promise.all(

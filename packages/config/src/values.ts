@@ -2,7 +2,7 @@ import { types } from "node:util";
 import { isPlainObject } from "@quorate/core/internal";
 
 /**
- * Deep-copies plain objects, arrays, maps, sets, dates and bytes. Other objects, such as class instances, are shared.
+ * Deep-copies plain objects, arrays, maps, sets, dates and bytes. Other objects are shared: see `isShared()`.
  * `frozen` also freezes the copied objects and arrays.
  */
 export function copyOf<T>(value: T, { frozen = false }: { readonly frozen?: boolean } = {}): T {
@@ -16,7 +16,8 @@ export function copyOf<T>(value: T, { frozen = false }: { readonly frozen?: bool
 export function treeOf<T>(value: T): T {
   const around = new Set<unknown>();
   const unfolded = (item: unknown): unknown => {
-    if (typeof item !== "object" || item === null || !(Array.isArray(item) || isPlainObject(item))) return copyOf(item);
+    if (typeof item !== "object" || item === null || isShared(item)) return item;
+    if (!(Array.isArray(item) || isPlainObject(item))) return copyOf(item);
     if (around.has(item)) throw new RangeError("the value is circular");
     around.add(item);
     const copy: object = Array.isArray(item) ? [] : emptyLike(item);
@@ -38,10 +39,25 @@ export function treeOf<T>(value: T): T {
   }
 }
 
+/**
+ * Whether `copyOf()` returns the object itself. A copy would lose an instance's private fields, so this includes the
+ * subclasses of arrays, maps, sets, dates and bytes.
+ */
+export function isShared(value: object): boolean {
+  if (isPlainObject(value)) return false;
+  const prototype = Object.getPrototypeOf(value) as object;
+  if (types.isUint8Array(value)) return prototype !== Buffer.prototype && prototype.constructor.name !== "Uint8Array";
+  // The TOML parser's own subclass is copied to a plain date.
+  if (types.isDate(value) && "isDateTime" in value) return false;
+  const isBuiltIn = Array.isArray(value) || types.isDate(value) || types.isMap(value) || types.isSet(value);
+  // Only a built-in prototype, of any realm, inherits directly from Object.prototype.
+  return !(isBuiltIn && isPlainObject(prototype));
+}
+
 const same = <T>(value: T): T => value;
 
 function copied(value: unknown, finish: (value: object) => object, known: Map<object, object>): unknown {
-  if (typeof value !== "object" || value === null) return value;
+  if (typeof value !== "object" || value === null || isShared(value)) return value;
   const before = known.get(value);
   if (before !== undefined) return before;
   const remember = <Copy extends object>(copy: Copy): Copy => {
@@ -55,7 +71,7 @@ function copied(value: unknown, finish: (value: object) => object, known: Map<ob
     for (let index = 0; index < copy.length; index++) copy[index] = inner(copy[index]);
     return finish(copy);
   }
-  if (types.isUint8Array(value)) return remember(Uint8Array.from(value));
+  if (types.isUint8Array(value)) return remember(Buffer.isBuffer(value) ? Buffer.from(value) : Uint8Array.from(value));
   if (types.isDate(value)) return remember(dateOf(value.getTime()));
   if (types.isMap(value)) {
     const copy = remember(new Map<unknown, unknown>());
@@ -67,7 +83,6 @@ function copied(value: unknown, finish: (value: object) => object, known: Map<ob
     for (const item of value) copy.add(inner(item));
     return copy;
   }
-  if (!isPlainObject(value)) return value;
   const copy = remember(emptyLike(value));
   for (const key of Reflect.ownKeys(value)) {
     if (!Object.prototype.propertyIsEnumerable.call(value, key)) continue;
@@ -85,7 +100,7 @@ function emptyLike(value: object): object {
 
 /** Whether the value stays mutable when it is frozen, as dates, maps, sets and bytes do. */
 export function isMutable(value: unknown, seen: Set<object> = new Set()): boolean {
-  if (typeof value !== "object" || value === null || seen.has(value)) return false;
+  if (typeof value !== "object" || value === null || seen.has(value) || isShared(value)) return false;
   seen.add(value);
   if (types.isUint8Array(value) || types.isDate(value) || types.isMap(value) || types.isSet(value)) return true;
   return Object.values(value).some((item) => isMutable(item, seen));

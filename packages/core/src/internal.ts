@@ -104,6 +104,7 @@ export { decompress } from "./value/gzip.ts";
 export { formatIssue, type Invalid, type InvalidReason, type ValueIssue } from "./value/issues.ts";
 export { findJsonIssue } from "./value/json-issue.ts";
 export { parseJson } from "./value/parse-json.ts";
+export { isRoundedInteger, roundedKeys, roundingRemedy, warnOfRounding } from "./value/rounded-integers.ts";
 export { checkedSchema, type Schema, validate } from "./value/schema.ts";
 export { LimitError, TextError } from "./value/text-error.ts";
 export { utf8 } from "./value/utf8.ts";

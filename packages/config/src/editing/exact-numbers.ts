@@ -38,7 +38,7 @@ function isExact(digits: string, number: number): boolean {
 function significant(digits: string): string {
   const mantissa = digits.toLowerCase().split("e")[0] ?? "";
   const all = mantissa.replace(".", "").replace(/^0+/, "");
-  return all.replace(/0+$/, "");
+  return all.replace(/(?<!0)0+$/, "");
 }
 
 /**

@@ -1,5 +1,6 @@
-import { isDeepStrictEqual, types } from "node:util";
+import { types } from "node:util";
 import { isPlainObject } from "@quorate/core/internal";
+import { isEqual } from "../instances.ts";
 
 export type Members = Readonly<Record<string, unknown>>;
 
@@ -42,7 +43,8 @@ export function differenceOf(a: unknown, b: unknown): readonly PropertyKey[] | u
   if (types.isDate(a) && types.isDate(b)) return Object.is(a.getTime(), b.getTime()) ? undefined : [];
   if (typeof a === "bigint" && typeof b === "number") return Number(a) === b ? undefined : [];
   if (typeof a === "number" && typeof b === "bigint") return Number(b) === a ? undefined : [];
-  return isDeepStrictEqual(a, b) ? undefined : [];
+  // An instance that reveals nothing cannot be written to a document.
+  return typeof a === "object" && isEqual(a, b, "equal") ? undefined : [];
 }
 
 /** With more comparisons than this, a list is compared only from both ends. */

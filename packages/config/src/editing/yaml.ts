@@ -1,3 +1,4 @@
+import { isRoundedInteger } from "@quorate/core/internal";
 import type { CST, Document, ParsedNode } from "yaml";
 import { assertExpandable, boundedTokens } from "../limits/yaml.ts";
 import { lineBegin } from "./splices.ts";
@@ -46,6 +47,17 @@ export function yamlSyntax(yaml: Yaml): Syntax {
       return stringify(block, { ...writing, indent: Math.max(1, step.length) }).replace(/\n$/, "");
     },
   };
+}
+
+/** The numbers to which `yamlValue()` rounds the integers of a valid document. */
+export function roundedInYaml(yaml: Yaml, text: string): Set<number> {
+  const rounded = new Set<number>();
+  yaml.visit(yamlDocument(yaml, text), {
+    Scalar: (_, { value, source = "" }) => {
+      if (typeof value === "number" && isRoundedInteger(source, value)) rounded.add(value);
+    },
+  });
+  return rounded;
 }
 
 function spanOf(yaml: Yaml, text: string, node: ParsedNode): Span {

@@ -5,6 +5,7 @@ import {
   ErrorCode,
   type Invalid,
   LatestValue,
+  type LoadedCodec,
   onceAborted,
   onStaleChange,
   stoppable,
@@ -16,7 +17,8 @@ import { type CallOptions } from "@quorate/core/recipe";
 import { ConfigInvalidError, type ConfigSnapshotError } from "../errors.ts";
 import { type ConfigEvents, type InvalidConfig, Listeners } from "./events.ts";
 import { LatestDecoder } from "./latest-decoder.ts";
-import { type Binding, type Snapshot, SnapshotFile } from "./snapshot.ts";
+import { RoundingWarner } from "./rounding-warner.ts";
+import { type Binding, type Snapshot, SnapshotFile, type SnapshotNode } from "./snapshot.ts";
 import { Staleness } from "./staleness.ts";
 import { type ConfigState, type Origin, type Published, publishable } from "./state.ts";
 
@@ -24,6 +26,7 @@ import { type ConfigState, type Origin, type Published, publishable } from "./st
 export interface LiveConfigOptions<Value, From extends Origin> {
   readonly client: Client;
   readonly binding: Binding;
+  readonly codec: LoadedCodec;
   readonly snapshotFile: string | undefined;
   /** @param options to pass to `client.cache()` */
   openCaches(options: { readonly signal: AbortSignal }): Promise<readonly (NodeCache | TreeCache)[]>;
@@ -43,6 +46,7 @@ interface Opening<Version> {
   waitReason?: string | undefined;
   /** The value of the snapshot file. */
   snapshot?: Version | undefined;
+  snapshotNodes?: readonly SnapshotNode[] | undefined;
 }
 
 /**
@@ -60,6 +64,7 @@ export class LiveConfig<Value, From extends Origin & { readonly version?: number
     Published<Value, From> | undefined
   >(undefined);
   readonly #snapshotFile: SnapshotFile | undefined;
+  readonly #rounding: RoundingWarner;
   readonly #stop = new AbortController();
   readonly #changes = new LatestValue(0);
   readonly #staleness = new Staleness();
@@ -75,6 +80,7 @@ export class LiveConfig<Value, From extends Origin & { readonly version?: number
     this.#options = options;
     this.events = new Listeners(options.client.logger);
     const { snapshotFile, binding } = options;
+    this.#rounding = new RoundingWarner(options.client.logger, options.codec, binding.paths);
     this.#snapshotFile =
       snapshotFile === undefined
         ? undefined
@@ -164,7 +170,7 @@ export class LiveConfig<Value, From extends Origin & { readonly version?: number
   }
 
   async #open(snapshot: Snapshot | undefined, snapshotAfterMs: number): Promise<void> {
-    const opening: Opening<Published<Value, From>> = {};
+    const opening: Opening<Published<Value, From>> = { snapshotNodes: snapshot?.nodes };
     this.#opening = opening;
     if (snapshot !== undefined) opening.snapshot = await this.#loadSnapshot(snapshot);
     const opened = new Promise<void>((resolve, reject) => {
@@ -200,6 +206,7 @@ export class LiveConfig<Value, From extends Origin & { readonly version?: number
     const snapshot = this.#opening?.snapshot;
     if (snapshot === undefined) return;
     this.#options.client.logger.warn(`config ${this.#path} is using its snapshot file`, { ageMs: snapshot.ageMs });
+    this.#rounding.check(this.#opening?.snapshotNodes ?? []);
     this.#publish(snapshot);
   }
 
@@ -303,6 +310,8 @@ export class LiveConfig<Value, From extends Origin & { readonly version?: number
 
   #handleResult({ from, nodes }: ConfigState<Value, From>, read: DecodeResult<Value>): void {
     if (this.#isEnded) return;
+    // Undecodable data may exceed the limits, so it is not parsed again.
+    if (read.kind !== "invalid" || read.reason !== "undecodable") this.#rounding.check(nodes);
     const reading = read.kind === "value" ? publishable(read.value, from) : read;
     if (reading.kind === "value") this.#publish(reading.value);
     this.isMissing = reading.kind === "missing";

@@ -37,7 +37,7 @@ export function springLayout(logger: Logger, importOrder: readonly string[] | un
     logger,
     "keys",
     (key) =>
-      `config: Spring reads another value for ${key} with spring.config.import; set springCloud.mode to "import" or "bootstrap"`,
+      `config: Spring reads another value for ${key} with spring.config.import in application.properties or .yml; set springCloud.mode to "import" or "bootstrap"`,
   );
   return (layers, fallback, issues, size) => {
     const findings = { issues, ignored: new Set<string>(), size };

@@ -1,10 +1,10 @@
-import { isDeepStrictEqual } from "node:util";
 import { type Stat, type Znode } from "@quorate/core";
-import { type EncodedValue, exceededLimit } from "@quorate/core/internal";
+import { type EncodedValue, exceededLimit, isSameBytes } from "@quorate/core/internal";
 import { TypedValue } from "@quorate/core/recipe";
 import { edited } from "../editing/edited.ts";
 import type { Syntax } from "../editing/syntax.ts";
 import { ConfigInvalidError } from "../errors.ts";
+import { instancesIn, isEqual } from "../instances.ts";
 import { copyOf, treeOf } from "../values.ts";
 
 /** A value that was written, or that was stored already. */
@@ -28,8 +28,11 @@ export async function planUpdate<Value>(
   { readonly kind: "write"; readonly written: EncodedValue<Value> } | ({ readonly kind: "keep" } & Changed<Value>)
 > {
   const { value, isStored } = await typed.valueIn(node, "update");
+  // Instances cannot be copied, so the draft gets its own from a second decoding.
+  const hasInstances = instancesIn(value).length > 0;
+  const source = hasInstances ? (await typed.valueIn(node, "update")).value : value;
   // Parts of a schema's output may belong to the schema, such as its defaults.
-  const draft = syntax === undefined ? copyOf(value) : treeOf(value);
+  const draft = syntax === undefined ? copyOf(source) : treeOf(source);
   const returned = await change(draft);
   const next = returned === undefined ? draft : returned;
   // Check the limits first, because comparing and editing are recursive.
@@ -37,9 +40,13 @@ export async function planUpdate<Value>(
   if (exceeded !== undefined) throw typed.invalidError("the value is invalid", exceeded, "update");
   const isKnown = isStored && node !== undefined;
   // Copies are equal even if the originals are from different realms. Editing in place makes its own comparison.
-  const isSame = (): boolean =>
-    syntax === undefined ? isDeepStrictEqual(copyOf(next), copyOf(value)) : isDeepStrictEqual(next, value);
-  if (isKnown && isSame()) return { kind: "keep", value, stat: node.stat };
+  const isSame = async (): Promise<boolean> => {
+    if (syntax !== undefined) return isEqual(next, value, "equal");
+    if (!isEqual(copyOf(next), copyOf(value), "equal")) return false;
+    // A custom codec may encode private fields that no comparison can see.
+    return !hasInstances || isSameBytes(await bytesOf(typed, next), await bytesOf(typed, value));
+  };
+  if (isKnown && (await isSame())) return { kind: "keep", value, stat: node.stat };
   if (!isKnown || syntax === undefined) return { kind: "write", written: await typed.encode(next, "update") };
   const written = await edited(typed.format, syntax, node.data ?? new Uint8Array(), value, next);
   if (written.kind === "same") return { kind: "keep", value, stat: node.stat };
@@ -49,4 +56,12 @@ export async function planUpdate<Value>(
   if (isUneditable && typed.format.codec.findIssue?.(next) !== undefined) await typed.encode(next, "update");
   const summary = isUneditable ? "cannot edit the document in place; replace it with set()" : "the value is invalid";
   throw typed.invalidError(summary, written, "update");
+}
+
+async function bytesOf<Value>(
+  typed: TypedValue<Value, ConfigInvalidError>,
+  value: unknown,
+): Promise<Uint8Array | null> {
+  const written = await typed.format.write(value);
+  return written.kind === "value" ? written.data : null;
 }

@@ -5,6 +5,7 @@ import { InvalidArgumentError } from "../errors/client-errors.ts";
 import { type ValueIssue } from "./issues.ts";
 import { findJsonIssue } from "./json-issue.ts";
 import { parseBoundedJson } from "./parse-json.ts";
+import { roundedInJson } from "./rounded-integers.ts";
 import { utf8 } from "./utf8.ts";
 
 /**
@@ -43,6 +44,8 @@ export interface LoadedCodec extends Codec {
   readonly acceptsEmpty: boolean;
   /** Explains why `encode()` failed for a value, without showing data. */
   readonly findIssue?: ((value: unknown) => ValueIssue | undefined) | undefined;
+  /** The numbers to which `decode()` rounds the integers of a valid document. Undefined if it never rounds. */
+  readonly roundedIntegers?: ((text: string) => ReadonlySet<number>) | undefined;
 }
 
 /**
@@ -83,6 +86,7 @@ export const builtInCodecs: Readonly<Record<BuiltInCodecName, LoadedCodec>> = {
     decode: (data) => parseBoundedJson(utf8(data)),
     encode: jsonOf,
     findIssue: findJsonIssue,
+    roundedIntegers: roundedInJson,
   },
 
   text: { name: "text", label: "UTF-8 text", acceptsEmpty: true, decode: exactText, encode: textOf },

@@ -1,0 +1,173 @@
+import { join } from "node:path";
+import { gzipSync } from "node:zlib";
+import type { Client } from "@quorate/core";
+import { beforeEach, expect, test, vi } from "vitest";
+import * as z from "zod";
+import { ConfigTree, ConfigWatcher } from "../../src/index.ts";
+import { clientOf, startServer, temporaryDirectory } from "../support/servers.ts";
+import { updated } from "../support/updated.ts";
+
+const id = "1234567890123456789";
+let client: Client;
+let warnings: { message: string; keys: unknown }[];
+
+beforeEach(async () => {
+  warnings = [];
+  const ignore = (): void => {};
+  const warn = (message: string, fields?: object): void =>
+    void warnings.push({ message, keys: (fields as { keys?: unknown } | undefined)?.keys });
+  client = await clientOf(await startServer(), { logger: { debug: ignore, info: ignore, warn, error: ignore } });
+});
+
+const stored = async (): Promise<string> => Buffer.from((await client.get("/app")).data ?? []).toString();
+const warnedKeys = (): unknown[] => warnings.flatMap(({ keys }) => (keys === undefined ? [] : [keys]));
+
+class Opaque {
+  #text: string;
+  constructor(text: string) {
+    this.#text = text;
+  }
+  read(): string {
+    return this.#text;
+  }
+  write(text: string): void {
+    this.#text = text;
+  }
+}
+class Secret extends Opaque {
+  toJSON(): string {
+    return this.read();
+  }
+}
+class Table extends Map<string, string> {}
+class Tags extends Set<string> {}
+class Day extends Date {}
+class List extends Array<string> {}
+class Digest extends Uint8Array {}
+
+test.each([
+  Buffer.from("c0ffee", "hex"),
+  Uint8Array.of(1),
+  Float64Array.of(1),
+  new URL("http://a/"),
+  /a/,
+  new Date(1),
+  new Map([[1, 2]]),
+  new Secret("a"),
+  new Table([["a", "b"]]),
+  new Tags(["a"]),
+  new Day(1),
+  new List(),
+  new Digest(1),
+])("a value, a draft and a tree's default keep the class of %o", async (instance) => {
+  await client.create("/app", '{"item": 1}');
+  const schema = z.object({ item: z.unknown().transform(() => instance) });
+  await using config = await ConfigWatcher.open(client, "/app", { schema });
+  await using tree = await ConfigTree.open(client, "/none", { default: { item: instance } });
+  const items = [config.value.item, tree.value["item"]];
+  await config.update((draft) => void items.push(draft.item));
+  expect(items).toStrictEqual([instance, instance, instance]);
+});
+
+test("a reader cannot mutate the Buffer of another reader", async () => {
+  await client.create("/app", '"c0ffee"');
+  const schema = z.string().transform((hex) => Buffer.from(hex, "hex"));
+  await using config = await ConfigWatcher.open(client, "/app", { schema });
+  config.value.fill(0);
+  expect(config.value.toString("hex")).toBe("c0ffee");
+});
+
+test("update() writes an instance that was mutated or replaced, and keeps the others", async () => {
+  const secret = z.string().transform((text) => new Secret(text));
+  const url = z.string().transform((text) => new URL(text));
+  const schema = z.object({ a: secret, url, kept: z.string().transform((text) => new Opaque(text)) });
+  const text = '{"a": "1", "url": "http://a/", "kept": "k"}';
+  expect(await updated("json", text, () => {}, schema)).toBeUndefined();
+  expect(await updated("json", text, (draft) => draft.a.write("2"), schema)).toBe(text.replace("1", "2"));
+  expect(await updated("json", text, (draft) => ({ ...draft, a: new Secret("2") }), schema)).toBe(
+    text.replace("1", "2"),
+  );
+  expect(await updated("json", text, (draft) => void (draft.url.host = "b"), schema)).toBe(text.replace("/a/", "/b/"));
+});
+
+test("update() writes a new order of instances that differ only in private fields", async () => {
+  const schema = z.array(z.string().transform((text) => new Secret(text)));
+  expect(await updated("json", '["a", "b"]', (draft) => draft.toReversed(), schema)).toBe('["b", "a"]');
+});
+
+test("update() with a custom codec writes only if a private field has changed", async () => {
+  await client.create("/app", "a");
+  const codec = {
+    decode: (data: Uint8Array) => new Opaque(Buffer.from(data).toString()),
+    encode: (value: Opaque) => value.read(),
+  };
+  await using config = await ConfigWatcher.open(client, "/app", { codec });
+  expect((await config.update(() => {})).version).toBe(0);
+  await config.update((draft) => draft.write("b"));
+  expect(await stored()).toBe("b");
+});
+
+test.each([Secret, Opaque])("a tree reports a change to a private field of %o", async (Class) => {
+  await client.create("/app/key", '"a"', { parents: true });
+  const schema = z.object({ key: z.string().transform((text) => new Class(text)) });
+  await using tree = await ConfigTree.open(client, "/app", { schema });
+  const changed: unknown[] = [];
+  tree.on("change", ({ changes }) => changed.push(changes.map(({ path }) => path)));
+  await client.set("/app/key", '"b"');
+  await vi.waitUntil(() => tree.value.key.read() === "b", 30_000);
+  expect(changed).toEqual([[["key"]]]);
+});
+
+test.each([
+  ["json", `{"a": {"ids": [1, -${id}]}, "s": "\\"\\\\", "b": 9007199254740993}`, [["a.ids.1", "b"]]],
+  ["json", gzipSync(id), [["the value"]]],
+  ["json", `{"a": 1${"0".repeat(500_000)}1}`, [["a"]]],
+  ["json", `{"a": "\\" ${id}", "b": ${id}.0, "c": ${id}e0, "d": 0.${id}, "${id}": 1e300}`, []],
+  ["json", JSON.stringify([2 ** 53, 2 ** 60, Number.MAX_SAFE_INTEGER]), []],
+  ["yaml", `a:\n  - -${id}\nb: 0x7fffffffffffffff\nc: +${id}`, [["a.0", "b", "c"]]],
+  ["yaml", `users:\n  ${id}: admin`, [["users.*"]]],
+  ["yaml", `a: "${id}" # ${id}\nb: ${id}.0\nc: !!str ${id}\nd: x ${id}\ne: .inf`, []],
+  ["properties", `a=${id}`, []],
+  ["text", id, []],
+] as const)("open() with %s warns of exactly the rounded integers (case %#)", async (codec, data, keys) => {
+  await client.create("/app", data);
+  await using _ = await ConfigWatcher.open(client, "/app", { codec });
+  expect(warnedKeys()).toEqual(keys);
+  expect(JSON.stringify(warnings)).not.toMatch(/\d{8}/);
+});
+
+test("open() rejects an integer beyond 2^53 in TOML", async () => {
+  await client.create("/app", `a = ${id}`);
+  await expect(ConfigWatcher.open(client, "/app", { codec: "toml" })).rejects.toMatchObject({ code: "CONFIG_INVALID" });
+});
+
+test.each(["json", "yaml"] as const)(
+  "update() preserves a rounded integer in %s, and each version warns once",
+  async (codec) => {
+    await client.create("/app", `{"id": ${id}, "n": 0}`);
+    const schema = z.object({ id: z.coerce.string(), n: z.number() });
+    await using config = await ConfigWatcher.open(client, "/app", { codec, schema, history: 5 });
+    await config.update((draft) => void (draft.n = 1));
+    await config.history();
+    expect(await stored()).toBe(`{"id": ${id}, "n": 1}`);
+    const message = "config /app: id is an integer beyond 2^53 and was rounded; store it as a string, in quotes";
+    expect(warnings.map((warning) => warning.message)).toEqual([message, message]);
+  },
+);
+
+test("a tree warns of a rounded integer once for each version of its znode", async () => {
+  await client.create("/app/db/id", id, { parents: true });
+  await using tree = await ConfigTree.open(client, "/app");
+  await client.create("/app/shard", `{"id": ${id}}`);
+  await vi.waitUntil(() => "shard" in tree.value, 30_000);
+  expect(warnedKeys()).toEqual([["db.id"], ["shard.id"]]);
+});
+
+test("a value from the snapshot file warns of a rounded integer", async () => {
+  const snapshotFile = join(await temporaryDirectory(), "snapshot");
+  await client.create("/app", `{"id": ${id}}`);
+  await (await ConfigWatcher.open(client, "/app", { snapshotFile })).close();
+  await client.delete("/app");
+  await using _ = await ConfigWatcher.open(client, "/app", { snapshotFile });
+  expect(warnedKeys()).toEqual([["id"], ["id"]]);
+});
