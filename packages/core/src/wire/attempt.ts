@@ -43,6 +43,8 @@ export interface AttemptContext extends WireContext {
 export interface AttemptEvents {
   /** @returns the address that this attempt should connect to, if any */
   resolved(attempt: Attempt, addresses: readonly string[]): string | undefined;
+  /** The attempt has ended, because DNS is slow and the server has cached addresses. */
+  slowLookup(attempt: Attempt): void;
   /** The stream is open, so the attempt can send its ConnectRequest. */
   ready(): void;
   /** The server has created or resumed the session. */
@@ -52,7 +54,7 @@ export interface AttemptEvents {
   failed(attempt: Attempt, cause: Error): void;
   /** A late or dismissed attempt has finished. */
   finished(attempt: Attempt): void;
-  sessionFailed(failure: SessionFailure): void;
+  sessionFailed(attempt: Attempt, failure: SessionFailure): void;
   /** The session's established connection broke. */
   broken(connection: SessionConnection, cause: Error): void;
 }
@@ -63,6 +65,8 @@ export interface AttemptEvents {
  */
 export class Attempt {
   readonly server: ServerAddress;
+  /** Whether the attempt dials an address from an earlier lookup. */
+  readonly isCached: boolean;
   /** `performance.now()` */
   readonly startedAt: number = timers.performance.now();
   /**
@@ -78,6 +82,7 @@ export class Attempt {
   #address: string | undefined;
   #connection: SessionConnection | undefined;
   #timer: NodeJS.Timeout | undefined;
+  #lookupTimer: NodeJS.Timeout | undefined;
   #stopLookup: () => void = noop;
   #hasSession = false;
   /** Exists once the SASL mechanism has been started. */
@@ -85,8 +90,9 @@ export class Attempt {
   #login: SaslLogin | undefined;
 
   /** @param timeoutMs timeout for the whole attempt */
-  constructor(context: AttemptContext, server: ServerAddress, timeoutMs: number, events: AttemptEvents) {
-    this.server = server;
+  constructor(context: AttemptContext, candidate: Candidate, timeoutMs: number, events: AttemptEvents) {
+    this.server = candidate.server;
+    this.isCached = candidate.isCached === true;
     this.#context = context;
     this.#events = events;
     this.#timer = timers.setTimeout(() => this.#timedOut(timeoutMs), Math.ceil(timeoutMs));
@@ -94,6 +100,11 @@ export class Attempt {
 
   get stage(): Stage {
     return this.#stage;
+  }
+
+  /** Undefined until the attempt connects. */
+  get address(): string | undefined {
+    return this.#address;
   }
 
   /** The moment, by `performance.now()`, at which the attempt entered this stage. */
@@ -124,10 +135,18 @@ export class Attempt {
   /**
    * Starts the attempt by resolving the server's host name.
    *
-   * @param staleAfterMs how long to wait for DNS before falling back to cached addresses
+   * @param slowAfterMs when to end the attempt in favour of cached addresses, if there are any. A late response is
+   *   still reported
    */
-  resolve(staleAfterMs: number): void {
-    this.#stopLookup = this.#context.resolver.lookUp(this.server.host, staleAfterMs, {
+  resolve(slowAfterMs: number): void {
+    const { resolver } = this.#context;
+    const onSlow = (): void => {
+      this.#enter("ended");
+      timers.clearTimeout(this.#timer);
+      this.#events.slowLookup(this);
+    };
+    if (resolver.cached(this.server.host).length > 0) this.#lookupTimer = timers.setTimeout(onSlow, slowAfterMs);
+    this.#stopLookup = resolver.lookUp(this.server.host, {
       found: (addresses) => {
         const own = this.#events.resolved(this, addresses);
         if (own !== undefined) this.connect(own);
@@ -213,6 +232,7 @@ export class Attempt {
 
   #enter(stage: Stage): void {
     this.#context.options.logger.debug("attempt", { server: this.server, from: this.#stage, to: stage });
+    timers.clearTimeout(this.#lookupTimer);
     this.#stage = stage;
     this.#since = timers.performance.now();
   }
@@ -283,7 +303,7 @@ export class Attempt {
 
   #sessionFailed(failure: SessionFailure): void {
     if (this.#stage === "dismissed") this.#finish();
-    else if (this.#stage !== "ended") this.#events.sessionFailed(failure);
+    else if (this.#stage !== "ended") this.#events.sessionFailed(this, failure);
   }
 
   #broken(cause: Error): void {

@@ -1,15 +1,14 @@
-import { timers } from "../time/timers.ts";
 import type { Transport } from "../transport/transport.ts";
 
 /** Receives the result of a DNS lookup. */
 export interface LookupListener {
-  /**
-   * The list is never empty. Called a second time if a late DNS response contains addresses that the cached list did
-   * not.
-   */
+  /** The list is never empty. */
   found(addresses: readonly string[]): void;
   failed(cause: Error): void;
 }
+
+/** `missing`: DNS has responded that the name does not exist. `failed`: DNS has not said either way. */
+export type LookupResult = "found" | "missing" | "failed";
 
 /**
  * Resolves host names on every call, but runs at most one lookup per name at a time: the system resolver can hang for a
@@ -20,48 +19,38 @@ export class CachingResolver {
   readonly #transport: Transport;
   readonly #running = new Map<string, Promise<readonly string[]>>();
   readonly #cache = new Map<string, readonly string[]>();
+  readonly #results = new Map<string, LookupResult>();
 
   constructor(transport: Transport) {
     this.#transport = transport;
   }
 
-  /** The cached addresses of a host; empty if there are none. */
+  /** The cached addresses of a host; empty if there are none. Another machine may have taken them over. */
   cached(host: string): readonly string[] {
     return this.#cache.get(host) ?? [];
   }
 
-  /**
-   * Reports the addresses of `host`. Falls back to the cached ones if the lookup fails or takes longer than
-   * `staleAfterMs`.
-   *
-   * @returns a function that cancels further callbacks
-   */
-  lookUp(host: string, staleAfterMs: number, listener: LookupListener): () => void {
-    let reported: readonly string[] = [];
+  /** The result of the last lookup that has ended. A name stays `missing` until it is found. */
+  lastResult(host: string): LookupResult | undefined {
+    return this.#results.get(host);
+  }
+
+  /** Removes a cached address that belongs to another machine now. */
+  forget(host: string, address: string): void {
+    const others = this.cached(host).filter((cached) => cached !== address);
+    this.#cache.set(host, others);
+  }
+
+  /** @returns a function that cancels the callbacks */
+  lookUp(host: string, listener: LookupListener): () => void {
     let isStopped = false;
-    const report = (addresses: readonly string[]): void => {
-      const added = addresses.filter((address) => !reported.includes(address));
-      reported = addresses;
-      if (!isStopped && added.length > 0) listener.found(added);
-    };
-    const timer = this.#cache.has(host) ? timers.setTimeout(() => report(this.cached(host)), staleAfterMs) : undefined;
-    const stop = (): void => {
-      isStopped = true;
-      timers.clearTimeout(timer);
-    };
     this.#resolve(host).then(
-      (addresses) => {
-        timers.clearTimeout(timer);
-        report(addresses);
-      },
-      (cause: Error) => {
-        timers.clearTimeout(timer);
-        if (isStopped || reported.length > 0) return;
-        if (this.#cache.has(host)) report(this.cached(host));
-        else listener.failed(cause);
-      },
+      (addresses) => isStopped || listener.found(addresses),
+      (cause: Error) => isStopped || listener.failed(cause),
     );
-    return stop;
+    return () => {
+      isStopped = true;
+    };
   }
 
   #resolve(host: string): Promise<readonly string[]> {
@@ -73,9 +62,23 @@ export class CachingResolver {
   }
 
   async #query(host: string): Promise<readonly string[]> {
-    const addresses = await this.#transport.resolve(host);
-    if (addresses.length === 0) throw new Error(`DNS returned no addresses for ${host}`);
-    this.#cache.set(host, addresses);
-    return addresses;
+    try {
+      const addresses = await this.#transport.resolve(host);
+      if (addresses.length === 0) {
+        throw Object.assign(new Error(`DNS returned no addresses for ${host}`), { code: "ENODATA" });
+      }
+      this.#cache.set(host, addresses);
+      this.#results.set(host, "found");
+      return addresses;
+    } catch (error) {
+      const isMissing = this.#results.get(host) === "missing" || reportsMissingName(error);
+      this.#results.set(host, isMissing ? "missing" : "failed");
+      throw error;
+    }
   }
+}
+
+/** A custom transport may have the code only in its message. */
+function reportsMissingName(error: unknown): boolean {
+  return /\b(?:ENOTFOUND|ENODATA)\b/.test((error as NodeJS.ErrnoException | undefined)?.code ?? String(error));
 }

@@ -4,7 +4,7 @@ import { timers } from "../time/timers.ts";
  * The time to allow for a failover while most servers are healthy. Measured on three real servers: 1 s with two of them
  * unresponsive, 0.3 s if each DNS lookup takes 5 s, and 1 s during a leader election.
  */
-const failoverMs = 2000;
+export const failoverMs = 2000;
 
 /**
  * How long a response may be outstanding before the connection counts as dead, in milliseconds.

@@ -57,22 +57,28 @@ export class ReadWriteSearch {
       return this.#backOff();
     }
     if (candidate.address === undefined) this.#resolve(candidate.server);
-    else this.#probe(candidate.server, candidate.address);
+    else this.#probe(candidate, candidate.address);
   }
 
   #resolve(server: ServerAddress): void {
-    const stop = this.#options.resolver.lookUp(server.host, maxProbeMs / 2, {
+    const { resolver } = this.#options;
+    const fallBack = (): void => {
+      if (resolver.lastResult(server.host) !== "missing") this.#list.addCached(server, resolver.cached(server.host));
+      this.#backOff();
+    };
+    const stop = resolver.lookUp(server.host, {
       found: (addresses) => {
         this.#cancel();
         this.#list.setAddresses(server, addresses);
         this.#probeNext();
       },
-      failed: () => this.#backOff(),
+      failed: fallBack,
     });
-    this.#withTimeout(stop);
+    this.#withTimeout(stop, fallBack);
   }
 
-  #probe(server: ServerAddress, address: string): void {
+  #probe(candidate: Candidate, address: string): void {
+    const { server } = candidate;
     const { transport, driver } = this.#options;
     const target = { host: server.host, port: server.port, address, tls: driver.tls };
     let response = "";
@@ -82,7 +88,7 @@ export class ReadWriteSearch {
         open: () => stream.write(Buffer.from("isro")),
         data: (chunk) => {
           response += Buffer.from(chunk).toString("latin1");
-          if (response.trim() === "rw") this.#found({ server, address });
+          if (response.trim() === "rw") this.#found(candidate);
           else if (response.length > maxResponseBytes) this.#backOff();
         },
         close: () => this.#backOff(),
@@ -93,8 +99,8 @@ export class ReadWriteSearch {
     this.#withTimeout(() => stream.destroy());
   }
 
-  #withTimeout(cancel: () => void): void {
-    const timer = timers.setTimeout(() => this.#backOff(), Math.min(maxProbeMs, this.#options.driver.attemptTimeoutMs));
+  #withTimeout(cancel: () => void, onTimeout = (): void => this.#backOff()): void {
+    const timer = timers.setTimeout(onTimeout, Math.min(maxProbeMs, this.#options.driver.attemptTimeoutMs));
     this.#cancel = () => {
       timers.clearTimeout(timer);
       cancel();

@@ -1,5 +1,6 @@
 import { backoffMs } from "../retry/backoff.ts";
 import type { RandomSource } from "../runtime/random.ts";
+import { failoverMs } from "./heartbeat.ts";
 import type { Candidate, ServerList } from "./server-list.ts";
 
 /** The timing of one reconnect, derived from the time available. */
@@ -29,12 +30,37 @@ export function paceOf(remainingMs: number, addresses: number): Pace {
   };
 }
 
+/**
+ * A period of short attempts, for an address that may be a load balancer. If one of its servers is silent, each new
+ * connection is another chance to reach a healthy one.
+ */
+export interface Burst {
+  /** The `performance.now()` at which it starts and ends. */
+  readonly from: number;
+  readonly until: number;
+  /** The time for each attempt. */
+  readonly turnMs: number;
+}
+
+/**
+ * A burst is a last resort, because it drops a slow server as if it were silent. It starts when only the time for a
+ * failover remains, and leaves more than half of that time to its last attempt. Its seven attempts all reach the one
+ * silent server of three in 0.05% of reconnects.
+ */
+export function burstOf(now: number, remainingMs: number): Burst {
+  const lastMs = Math.min(remainingMs, failoverMs);
+  const from = now + remainingMs - lastMs;
+  return { from, until: from + lastMs * 0.45, turnMs: lastMs / 20 };
+}
+
 /** The facts about the current attempts that the next step depends on. */
 export interface AttemptStatus {
   /** Whether an attempt has an open stream and is waiting to send its ConnectRequest. */
   readonly isReady: boolean;
   /** The `performance.now()` at which the next ConnectRequest may be sent; -Infinity if none is outstanding. */
   readonly turnEndsAt: number;
+  /** Whether any attempt is in flight. */
+  readonly isBusy?: boolean;
   isInFlight(candidate: Candidate): boolean;
 }
 
@@ -52,6 +78,7 @@ export class ReconnectPlan {
   readonly #servers: ServerList;
   readonly #random: RandomSource;
   #pace: Pace = paceOf(0, 1);
+  #burst: Burst | undefined;
   #sessionTimeoutMs = 0;
   #nextConnectAt = Number.NEGATIVE_INFINITY;
   #isRoundOver = false;
@@ -66,9 +93,16 @@ export class ReconnectPlan {
     return this.#pace;
   }
 
+  /** The time for each attempt if a burst is under way, and otherwise Infinity. */
+  burstTurnMs(now: number): number {
+    const burst = this.#burst;
+    return burst !== undefined && now >= burst.from && now < burst.until ? burst.turnMs : Number.POSITIVE_INFINITY;
+  }
+
   /** Starts a reconnect. The session timeout limits the backoff between rounds. */
-  begin(now: number, pace: Pace, sessionTimeoutMs: number): void {
+  begin(now: number, pace: Pace, sessionTimeoutMs: number, burst?: Burst): void {
     this.#pace = pace;
+    this.#burst = burst;
     this.#sessionTimeoutMs = sessionTimeoutMs;
     if (!this.#isRoundOver) this.#nextConnectAt = now;
   }
@@ -78,12 +112,11 @@ export class ReconnectPlan {
     if (this.#nextConnectAt <= now) {
       const candidate = this.#nextCandidate(status);
       if (candidate !== undefined) {
-        this.#nextConnectAt = now + this.#pace.staggerMs;
+        this.#nextConnectAt = now + Math.min(this.#pace.staggerMs, this.burstTurnMs(now));
         return { name: "connect", candidate };
       }
       this.#isRoundOver = true;
-      this.#failedRounds++;
-      this.#nextConnectAt = now + roundBackoffMs(this.#failedRounds, this.#sessionTimeoutMs, this.#random);
+      this.#nextConnectAt = this.#nextRoundAt(now, status);
     }
     return {
       name: "wait",
@@ -107,6 +140,14 @@ export class ReconnectPlan {
     this.#isRoundOver = false;
     this.#failedRounds = 0;
     this.#nextConnectAt = connectAt;
+  }
+
+  #nextRoundAt(now: number, { isBusy }: AttemptStatus): number {
+    const burstTurnMs = this.burstTurnMs(now);
+    // Servers that reject a connection get the usual backoff, even in a burst.
+    if (isBusy === true && Number.isFinite(burstTurnMs)) return now + burstTurnMs / 4;
+    const at = now + roundBackoffMs(++this.#failedRounds, this.#sessionTimeoutMs, this.#random);
+    return this.#burst !== undefined && now < this.#burst.from ? Math.min(at, this.#burst.from) : at;
   }
 
   #nextCandidate({ isInFlight }: AttemptStatus): Candidate | undefined {

@@ -2,7 +2,8 @@ import type { ServerAddress } from "../driver/driver.ts";
 import { noop } from "../runtime/noop.ts";
 import { timers } from "../time/timers.ts";
 import { Attempt, type AttemptContext, type AttemptEvents, type ServerInfo } from "./attempt.ts";
-import { type AttemptStatus, paceOf, ReconnectPlan } from "./reconnect-plan.ts";
+import { CachedAddresses } from "./cached-addresses.ts";
+import { type AttemptStatus, burstOf, paceOf, ReconnectPlan } from "./reconnect-plan.ts";
 import { type Candidate, ServerList, serverName } from "./server-list.ts";
 import type { SessionConnection, SessionFailure } from "./session-connection.ts";
 import type { SessionState } from "./session-state.ts";
@@ -39,6 +40,7 @@ export class Reconnector {
   readonly #target: () => ReconnectTarget;
   readonly #events: ReconnectorEvents;
   readonly #servers: ServerList;
+  readonly #cached: CachedAddresses;
   readonly #plan: ReconnectPlan;
   readonly #attempts = new Set<Attempt>();
   readonly #dismissed = new Set<Attempt>();
@@ -49,7 +51,7 @@ export class Reconnector {
   #unresponsive = 0;
   #isStepping = false;
   #timer: NodeJS.Timeout | undefined;
-  #drained: () => void = noop;
+  #resolveDrain: () => void = noop;
 
   constructor(context: AttemptContext, target: () => ReconnectTarget, events: ReconnectorEvents) {
     this.#context = context;
@@ -57,6 +59,7 @@ export class Reconnector {
     this.#events = events;
     const { servers, random } = context.options;
     this.#servers = new ServerList(servers, random);
+    this.#cached = new CachedAddresses(context.resolver, this.#servers);
     this.#plan = new ReconnectPlan(this.#servers, random);
   }
 
@@ -83,10 +86,11 @@ export class Reconnector {
     this.#isRunning = true;
     this.#unresponsive = 0;
     const { session, remainingMs } = this.#target();
-    const { resolver: lookups, options } = this.#context;
-    const addresses = this.servers.reduce((sum, { host }) => sum + Math.max(1, lookups.cached(host).length), 0);
-    const timeoutMs = session.negotiatedTimeoutMs || options.sessionTimeoutMs;
-    this.#plan.begin(timers.performance.now(), paceOf(remainingMs, addresses), timeoutMs);
+    const timeoutMs = session.negotiatedTimeoutMs || this.#context.options.sessionTimeoutMs;
+    const now = timers.performance.now();
+    // An ensemble has at least three servers, so fewer names may be those of load balancers.
+    const burst = session.resumable && this.servers.length < 3 ? burstOf(now, remainingMs) : undefined;
+    this.#plan.begin(now, paceOf(remainingMs, this.#cached.total), timeoutMs, burst);
     this.#step();
   }
 
@@ -104,7 +108,7 @@ export class Reconnector {
     if (this.#dismissed.size > 0 && timeoutMs > 0) {
       await new Promise<void>((resolve) => {
         const timer = timers.setTimeout(resolve, timeoutMs);
-        this.#drained = () => {
+        this.#resolveDrain = () => {
           timers.clearTimeout(timer);
           resolve();
         };
@@ -158,16 +162,17 @@ export class Reconnector {
   }
 
   #status(now: number): AttemptStatus {
-    const { duplicateAfterMs } = this.#plan.pace;
+    const duplicateAfterMs = Math.min(this.#plan.pace.duplicateAfterMs, this.#plan.burstTurnMs(now));
     // One open stream per address is enough. More would only add to the load of a slow server.
     const isEnough = ({ stage, startedAt }: Attempt): boolean =>
       stage === "resolving" || stage === "ready" || now - startedAt < duplicateAfterMs;
     return {
       isReady: this.#ready !== undefined,
+      isBusy: this.#attempts.size > 0,
       turnEndsAt:
         this.#requesting === undefined
           ? Number.NEGATIVE_INFINITY
-          : this.#requesting.since + this.#turnMs(this.#requesting),
+          : this.#requesting.since + this.#turnMs(this.#requesting, now),
       isInFlight: (candidate) => [...this.#attempts].some((attempt) => attempt.isAt(candidate) && isEnough(attempt)),
     };
   }
@@ -180,7 +185,9 @@ export class Reconnector {
    * A server with high latency gets a longer turn. Turns double after each round in which no server responded, since
    * the servers are then probably slow rather than dead.
    */
-  #turnMs({ latencyMs }: Attempt): number {
+  #turnMs({ latencyMs, stage }: Attempt, now: number): number {
+    const burstTurnMs = this.#plan.burstTurnMs(now);
+    if (stage === "requested" && Number.isFinite(burstTurnMs)) return Math.max(burstTurnMs, 3 * latencyMs);
     const rounds = Math.floor(this.#unresponsive / Math.max(1, this.servers.length));
     return Math.max(this.#plan.pace.turnMs, 3 * latencyMs) * 2 ** Math.min(rounds, 10);
   }
@@ -195,13 +202,35 @@ export class Reconnector {
     next?.requestSession(this.#target().session);
   }
 
-  #connect({ server, address }: Candidate): void {
+  #connect(candidate: Candidate): void {
+    const { server, address, isCached } = candidate;
+    const { session, remainingMs } = this.#target();
+    const now = timers.performance.now();
+    if (isCached === true && !this.#cached.mayDial(server, session.resumable)) return this.#plan.failed(now);
     const { attemptTimeoutMs } = this.#context.options;
-    const timeoutMs = Math.min(attemptTimeoutMs, this.#target().remainingMs);
-    const attempt = new Attempt(this.#context, server, timeoutMs, this.#attemptEvents);
+    const timeoutMs = Math.min(attemptTimeoutMs, remainingMs);
+    const attempt = new Attempt(this.#context, candidate, timeoutMs, this.#attemptEvents);
     this.#attempts.add(attempt);
-    if (address === undefined) attempt.resolve(Math.min(this.#plan.pace.staggerMs, timeoutMs / 4));
-    else attempt.connect(address);
+    if (address !== undefined) attempt.connect(address);
+    else attempt.resolve(Math.min(this.#plan.pace.staggerMs, this.#plan.burstTurnMs(now) / 4, timeoutMs / 4));
+  }
+
+  /** Adds the server's cached addresses to the end of this round. */
+  #fallBack({ server }: Attempt): void {
+    const addresses = this.#context.resolver.cached(server.host);
+    if (addresses.length === 0) return;
+    this.#servers.addCached(server, addresses);
+    const now = timers.performance.now();
+    const staggerMs = Math.min(this.#plan.pace.staggerMs, this.#plan.burstTurnMs(now) / 4);
+    this.#plan.serversAdded(this.#attempts.size === 0 ? now : now + staggerMs);
+  }
+
+  #sessionFailed(attempt: Attempt, failure: SessionFailure): void {
+    const { server, address, isCached, stage } = attempt;
+    const isDoubtful = failure.kind === "expired" && isCached && stage === "requested";
+    if (!isDoubtful || this.#cached.confirmsExpiry(server, address as string))
+      return this.#events.sessionFailed(failure);
+    this.#failed(attempt, new Error(`the server at the cached address ${address} does not know the session`));
   }
 
   #resolved(attempt: Attempt, addresses: readonly string[]): string | undefined {
@@ -230,12 +259,14 @@ export class Reconnector {
     for (const other of this.#attempts) {
       if (other !== attempt && ["requested", "late", "authenticating"].includes(other.stage)) this.#dismiss(other);
     }
+    this.#cached.resumed();
     this.#events.opened(attempt.session);
   }
 
   #failed(attempt: Attempt, cause: Error): void {
     if (attempt.stage !== "late") this.#dismiss(attempt);
     else if (this.#requesting === attempt) this.#requesting = undefined;
+    if (attempt.address === undefined) this.#fallBack(attempt);
     this.#plan.failed(timers.performance.now());
     this.#events.failed(attempt.server, cause);
     this.#step();
@@ -251,17 +282,22 @@ export class Reconnector {
   #finished(attempt: Attempt): void {
     this.#attempts.delete(attempt);
     this.#dismissed.delete(attempt);
-    if (this.#dismissed.size === 0) this.#drained();
+    if (this.#dismissed.size === 0) this.#resolveDrain();
   }
 
   readonly #attemptEvents: AttemptEvents = {
     resolved: (attempt, addresses) => this.#resolved(attempt, addresses),
+    slowLookup: (attempt) => {
+      this.#dismiss(attempt);
+      this.#fallBack(attempt);
+      this.#step();
+    },
     ready: () => this.#step(),
     opened: (attempt) => this.#opened(attempt),
     established: ({ server }, connection, host) => this.#events.found(server, connection, host),
     failed: (attempt, cause) => this.#failed(attempt, cause),
     finished: (attempt) => this.#finished(attempt),
-    sessionFailed: (failure) => this.#events.sessionFailed(failure),
+    sessionFailed: (attempt, failure) => this.#sessionFailed(attempt, failure),
     broken: (connection, cause) => this.#events.broken(connection, cause),
   };
 }

@@ -5,6 +5,8 @@ import { type RandomSource, shuffled } from "../runtime/random.ts";
 export interface Candidate {
   readonly server: ServerAddress;
   readonly address: string | undefined;
+  /** Set if the address is from an earlier lookup, because DNS has failed or is slow. */
+  readonly isCached?: boolean;
 }
 
 /**
@@ -41,9 +43,17 @@ export class ServerList {
     }));
   }
 
-  /** Puts the resolved addresses of a server at the front of this round. */
+  /**
+   * Puts the resolved addresses of a server at the front of this round. The address families keep the resolver's order,
+   * so that all clients use the same one, and only the addresses within a family are shuffled.
+   */
   setAddresses(server: ServerAddress, addresses: readonly string[]): void {
-    this.#round.unshift(...shuffled(addresses, this.#random).map((address) => ({ server, address })));
+    this.#round.unshift(...this.#ordered(addresses).map((address) => ({ server, address })));
+  }
+
+  /** Puts the cached addresses of a server at the end of this round, after every name that may resolve. */
+  addCached(server: ServerAddress, addresses: readonly string[]): void {
+    this.#round.push(...this.#ordered(addresses).map((address) => ({ server, address, isCached: true })));
   }
 
   /** Puts this candidate at the front of this round. */
@@ -58,6 +68,12 @@ export class ServerList {
   replace(servers: readonly ServerAddress[]): void {
     this.#servers = servers;
     this.startRound();
+  }
+
+  #ordered(addresses: readonly string[]): string[] {
+    const isPreferred = (address: string): boolean => address.includes(":") === addresses[0]?.includes(":");
+    const order = shuffled(addresses, this.#random);
+    return [...order.filter(isPreferred), ...order.filter((address) => !isPreferred(address))];
   }
 }
 

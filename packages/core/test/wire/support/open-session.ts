@@ -1,6 +1,6 @@
 import { vi } from "vitest";
 import { silentLogger } from "../../../src/diagnostics/logger.ts";
-import type { DriverEvents, DriverOptions, DriverSession, ServerAddress } from "../../../src/driver/driver.ts";
+import type { Driver, DriverEvents, DriverOptions, DriverSession, ServerAddress } from "../../../src/driver/driver.ts";
 import type { RandomSource } from "../../../src/runtime/random.ts";
 import { wireDriver } from "../../../src/wire/wire-driver.ts";
 import type { MemoryNetwork } from "./memory-network.ts";
@@ -49,7 +49,11 @@ export interface Opened {
   readonly events: Recorder;
 }
 
-export function open(network: MemoryNetwork, overrides: Partial<DriverOptions> = {}): Opened {
+export function open(
+  network: MemoryNetwork,
+  overrides: Partial<DriverOptions> = {},
+  driver: Driver = wireDriver({ transport: network }),
+): Opened {
   const events = new Recorder();
   const options: DriverOptions = {
     servers: oneServer,
@@ -64,7 +68,7 @@ export function open(network: MemoryNetwork, overrides: Partial<DriverOptions> =
     logger: silentLogger,
     ...overrides,
   };
-  return { session: wireDriver({ transport: network }).open(options, events), events };
+  return { session: driver.open(options, events), events };
 }
 
 /** Polls with real timers until the condition is true, for about 5 s. */
