@@ -199,7 +199,7 @@ export function validatePath(path: string, op?: string): void {
   if (typeof path !== "string") throw new InvalidArgumentError(`path must be a string, got ${typeof path}`, { op });
   const rule = violatedPathRule(path);
   if (rule === undefined) return;
-  const hint = "to put a key into a path, use the template tag znodePath";
+  const hint = "encode keys with the znodePath tag";
   throw new InvalidArgumentError(`path ${rule}, got ${describeValue(path)}; ${hint}`, { op, path });
 }
 
