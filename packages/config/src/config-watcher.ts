@@ -174,13 +174,14 @@ export class ConfigWatcher<Value = unknown, Input = Value> implements AsyncDispo
   /**
    * Whether the value may be out of date by more than the changes in flight. True if it comes from the snapshot file,
    * while the client is disconnected, on a read-only server, retrying a read or still catching up after a reconnect,
-   * and while it has no read permission on the znode.
+   * and while it has no read permission on the znode. It reads the clock, so it is true after the session's deadline
+   * even if the process was frozen.
    */
   get stale(): boolean {
     return this.#live.isStale;
   }
 
-  /** Milliseconds since the value was last known to be current; 0 unless it is stale. */
+  /** Milliseconds since a server last confirmed the value or the session that watched it; 0 unless it is stale. */
   get ageMs(): number {
     return this.#live.ageMs;
   }

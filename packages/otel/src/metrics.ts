@@ -1,5 +1,5 @@
-import type { Attributes, Meter } from "@opentelemetry/api";
-import type { LeasedResource, LeaseLostReason } from "@quorate/core";
+import type { Attributes, Meter, ObservableCallback } from "@opentelemetry/api";
+import type { Client, LeasedResource, LeaseLostReason } from "@quorate/core";
 import { errorType, operationAttributes } from "./attributes.ts";
 import { listen, subscribeToActions } from "./channels.ts";
 import { Counts } from "./counts.ts";
@@ -25,11 +25,12 @@ const waitBoundaries = [0.005, 0.01, 0.05, 0.1, 0.5, 1, 5, 10, 30, 60, 300, 1_80
  * @returns a function that stops the recording
  */
 export function recordMetrics(meter: Meter, { observed, pathOf }: Measured): () => void {
+  const open = new Set<Client>();
   const stops = [
     recordOperations(meter),
-    recordClients(meter),
+    recordClients(meter, open),
     recordWaits(meter, pathOf),
-    recordLeases(meter, pathOf),
+    recordLeases(meter, pathOf, open),
     ...observeRecipes(meter, observed),
   ];
   return () => {
@@ -48,7 +49,18 @@ function recordOperations(meter: Meter): () => void {
   );
 }
 
-function recordClients(meter: Meter): () => void {
+/**
+ * After a freeze, an export can start before a client has reported the loss of its session. `states()` yields only after
+ * that report.
+ */
+function whenCurrent(clients: ReadonlySet<Client>, counts: Counts): ObservableCallback {
+  return async (result) => {
+    for (const client of clients) if (client.state === "lost") for await (const _ of client.states()) break;
+    counts.report(result);
+  };
+}
+
+function recordClients(meter: Meter, open: Set<Client>): () => void {
   const count = meter.createObservableUpDownCounter("quorate.client.count", {
     description: "Clients in this process, by connection state.",
     unit: "{client}",
@@ -65,8 +77,10 @@ function recordClients(meter: Meter): () => void {
     transitions.add(1, attributes);
     if (state === "closed") clients.remove(client);
     else clients.put(client, attributes);
+    if (state === "closed") open.delete(client as Client);
+    else if (state === "connected") open.add(client as Client);
   });
-  const stopObserving = observe(count, clients.report);
+  const stopObserving = observe(count, whenCurrent(open, clients));
   return () => {
     stopListening();
     stopObserving();
@@ -86,7 +100,7 @@ function recordWaits(meter: Meter, pathOf: Measured["pathOf"]): () => void {
   });
 }
 
-function recordLeases(meter: Meter, pathOf: Measured["pathOf"]): () => void {
+function recordLeases(meter: Meter, pathOf: Measured["pathOf"], open: ReadonlySet<Client>): () => void {
   const count = meter.createObservableUpDownCounter("quorate.lease.count", {
     description: "Leases that this process holds.",
     unit: "{lease}",
@@ -126,7 +140,7 @@ function recordLeases(meter: Meter, pathOf: Measured["pathOf"]): () => void {
     leases.remove(message.lease);
     if (message.state === "lost") lose(1, attributes, message.reason);
   });
-  const stopObserving = observe(count, leases.report);
+  const stopObserving = observe(count, whenCurrent(open, leases));
   return () => {
     stopContenders();
     stopListening();

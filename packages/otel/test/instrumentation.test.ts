@@ -7,7 +7,7 @@ import { Mutex } from "@quorate/lock";
 import { ServiceRegistry } from "@quorate/registry";
 import { Queue } from "@quorate/sync";
 import { EmbeddedServer } from "@quorate/testing";
-import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import { eventually } from "../../../test/support/eventually.ts";
 import type { QuorateInstrumentationConfig } from "../src/index.ts";
 import { Exported } from "./support/exported.ts";
@@ -221,6 +221,21 @@ it("quorate.client.count counts clients by connection state", async () => {
   await server.close();
   await eventually(async () => (await inState("suspended")) === 1);
   expect(await inState("connected")).toBe(0);
+});
+
+it.each([
+  ["quorate.client.count", "connected"],
+  ["quorate.lease.count", undefined],
+])("%s does not count a session whose deadline passed while the event loop was blocked", async (name, state) => {
+  await begin();
+  await using blocked = await connect(server.connectString, { sessionTimeoutMs: 4_000, logger: false });
+  await client.close();
+  await new Mutex(blocked, "/blocked").acquire();
+  const now = performance.now.bind(performance);
+  const clock = vi.spyOn(performance, "now").mockImplementation(() => now() + 3_500);
+  const counts = await exported.values(name).finally(() => clock.mockRestore());
+  const counted = counts.filter(({ attributes }) => attributes["quorate.client.state"] === state);
+  expect(counted.map(({ value }) => value)).toEqual([0]);
 });
 
 it("observeQueue() and observeService() export counts, and only the queue costs requests", async () => {

@@ -6,6 +6,7 @@ import {
   type Invalid,
   LatestValue,
   type LoadedCodec,
+  nextImmediate,
   onceAborted,
   onStaleChange,
   stoppable,
@@ -67,7 +68,7 @@ export class LiveConfig<Value, From extends Origin & { readonly version?: number
   readonly #rounding: RoundingWarner;
   readonly #stop = new AbortController();
   readonly #changes = new LatestValue(0);
-  readonly #staleness = new Staleness();
+  readonly #staleness: Staleness;
   readonly #decoder = new LatestDecoder<Value, From>((state, result) => this.#handleResult(state, result));
   #opening: Opening<Published<Value, From>> | undefined;
   #caches: readonly (NodeCache | TreeCache)[] | undefined;
@@ -78,6 +79,7 @@ export class LiveConfig<Value, From extends Origin & { readonly version?: number
 
   constructor(options: LiveConfigOptions<Value, From>) {
     this.#options = options;
+    this.#staleness = new Staleness(options.client);
     this.events = new Listeners(options.client.logger);
     const { snapshotFile, binding } = options;
     this.#rounding = new RoundingWarner(options.client.logger, options.codec, binding.paths);
@@ -253,7 +255,7 @@ export class LiveConfig<Value, From extends Origin & { readonly version?: number
 
   #setUnreadable(paths: readonly string[], isOutdated: boolean): void {
     const isNewlyUnreadable = this.unreadable.length === 0 && paths.length > 0;
-    this.#staleness.setOutdated(isOutdated, this.#latest.value !== undefined && !this.isStale);
+    this.#staleness.setOutdated(isOutdated);
     this.unreadable = paths;
     if (!isNewlyUnreadable) return;
     const consequence = isOutdated ? "keeping its last known data, which is now stale" : "leaving it out";
@@ -294,10 +296,10 @@ export class LiveConfig<Value, From extends Origin & { readonly version?: number
     if (this.#failure !== undefined) throw this.#failure;
   }
 
-  /** Records when a cache becomes stale, which is the last time that the value was known to be current. */
+  /** When a cache becomes stale, records the last time that the value was known to be current. */
   #staleChanged(): void {
     if (this.#isEnded || !this.#staleness.setCachesStale(this.caches.some((cache) => cache.stale))) return;
-    if (this.#latest.value?.stale === false) this.#snapshotFile?.confirm();
+    if (this.#latest.value?.stale === false) this.#snapshotFile?.confirm(this.ageMs);
   }
 
   #publish(version: Published<Value, From>): void {
@@ -365,7 +367,7 @@ export class LiveConfig<Value, From extends Origin & { readonly version?: number
 
   #end(): void {
     this.#isEnded = true;
-    this.#staleness.end();
+    if (this.#caches !== undefined) this.#staleness.end();
     this.#latest.end();
     this.#decoder.end();
     this.#changes.end();
@@ -373,11 +375,6 @@ export class LiveConfig<Value, From extends Origin & { readonly version?: number
       new ClosedError(`open ${this.#path}: closed before the first value arrived`, { op: "open", path: this.#path }),
     );
   }
-}
-
-/** Yields to the event loop, so that all events that have arrived are handled. */
-function nextImmediate(): Promise<void> {
-  return new Promise<void>((resolve) => timers.setImmediate(resolve));
 }
 
 /** Resolves when no cache has a pending read, which means that the caches are consistent with each other. */

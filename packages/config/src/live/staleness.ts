@@ -1,12 +1,19 @@
-import { timers } from "@quorate/core/internal";
+import type { Client } from "@quorate/core";
+import { elapsedSince, lastConfirmedAt, timers } from "@quorate/core/internal";
 import { type Origin } from "./state.ts";
 
 /** Records when a configuration was last known to be current. */
 export class Staleness {
+  readonly #client: Client;
   #isOutdated = false;
   #areCachesStale = false;
+  /** Undefined while the value is current, or is stale only by the clock. */
   #staleSinceMs: number | undefined;
   #loadedAtMs = 0;
+
+  constructor(client: Client) {
+    this.#client = client;
+  }
 
   /** Whether the value depends on a znode that the client can no longer read. */
   get isOutdated(): boolean {
@@ -15,30 +22,38 @@ export class Staleness {
 
   /** The age of a value that is stale. */
   ageMs(version: Origin): number {
-    const now = timers.performance.now();
-    if (version.stale) return version.ageMs + now - this.#loadedAtMs;
-    return now - (this.#staleSinceMs ?? now);
+    if (version.stale) return version.ageMs + elapsedSince(this.#loadedAtMs);
+    return elapsedSince(this.#staleSinceMs ?? this.#lastProofAt());
   }
 
   onSnapshotLoaded(): void {
     this.#loadedAtMs = timers.performance.now();
   }
 
-  /** @param wasCurrent whether the value was current until now, as far as the client can know */
-  setOutdated(isOutdated: boolean, wasCurrent: boolean): void {
-    if (isOutdated && wasCurrent) this.#staleSinceMs = timers.performance.now();
+  setOutdated(isOutdated: boolean): void {
     this.#isOutdated = isOutdated;
+    this.#update();
   }
 
   /** @returns whether this change makes the value stale */
   setCachesStale(areStale: boolean): boolean {
     const becomesStale = areStale && !this.#areCachesStale && !this.#isOutdated;
     this.#areCachesStale = areStale;
-    if (becomesStale) this.#staleSinceMs = timers.performance.now();
+    this.#update();
     return becomesStale;
   }
 
   end(): void {
-    this.#staleSinceMs ??= timers.performance.now();
+    this.#staleSinceMs ??= this.#lastProofAt();
+  }
+
+  #update(): void {
+    const isStale = this.#isOutdated || this.#areCachesStale;
+    this.#staleSinceMs = isStale ? (this.#staleSinceMs ?? this.#lastProofAt()) : undefined;
+  }
+
+  /** The client notices a silent server or a freeze only later, so the time of noticing would be too recent. */
+  #lastProofAt(): number {
+    return lastConfirmedAt(this.#client.session) ?? timers.performance.now();
   }
 }

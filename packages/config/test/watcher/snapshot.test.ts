@@ -2,9 +2,10 @@ import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { type Client, connect } from "@quorate/core";
 import type { EmbeddedServer } from "@quorate/testing";
-import { beforeEach, expect, onTestFinished, test } from "vitest";
+import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import * as z from "zod";
 import { eventually } from "../../../../test/support/eventually.ts";
+import { movedClocks } from "../../../core/test/support/clocks.ts";
 import { ConfigTree, ConfigWatcher, type WatcherOptions } from "../../src/index.ts";
 import { clientOf, startServer, temporaryDirectory } from "../support/servers.ts";
 
@@ -70,6 +71,20 @@ test("a snapshot's ageMs counts from when the value was last known to be current
   const client = await offlineClient();
   await using config = await open(client);
   expect(config.version.ageMs).toBeLessThan(60_000);
+});
+
+test("a snapshot that is saved after a freeze is dated before the freeze", async () => {
+  await other.create(path, '{"port": 1}');
+  const client = await clientOf(server);
+  const config = await open(client);
+  const frozenAtMs = Date.now();
+  const clocks = movedClocks();
+  onTestFinished(() => void vi.restoreAllMocks());
+  clocks.pass(3_600_000);
+  await client.close();
+  await config.close();
+  const record = JSON.parse(await readFile(file, "utf8")) as { body: { savedAtMs: number } };
+  expect(record.body.savedAtMs).toBeLessThan(frozenAtMs + 60_000);
 });
 
 test("open() ignores the snapshot if a server responds", async () => {
@@ -143,7 +158,7 @@ test("the watcher reports an unwritable snapshot file and keeps updating", async
   await eventually(() => config.value.port === 2 && errors.length >= 2);
 });
 
-test("the value is stale while the client is disconnected, and ageMs counts from the disconnect", async () => {
+test("the value is stale while the client is disconnected, and ageMs is positive", async () => {
   await other.create(path, '{"port": 1}');
   const client = await clientOf(server);
   await using config = await open(client);

@@ -10,8 +10,12 @@ export class LatestValue<T> {
   #ended = false;
   readonly #waiting = new Set<() => void>();
 
-  constructor(value: T) {
+  readonly #whenCurrent: (() => Promise<void> | undefined) | undefined;
+
+  /** @param whenCurrent returns a promise while the value is in doubt. Iterators wait for it before they yield. */
+  constructor(value: T, whenCurrent?: () => Promise<void> | undefined) {
     this.#value = value;
+    this.#whenCurrent = whenCurrent;
   }
 
   get value(): T {
@@ -41,6 +45,8 @@ export class LatestValue<T> {
   async *#values(stopped: AbortSignal): AsyncGenerator<T, void, undefined> {
     for (let seen = -1; !stopped.aborted; ) {
       if (this.#version !== seen) {
+        const pending = this.#whenCurrent?.();
+        if (pending !== undefined) await pending;
         seen = this.#version;
         yield this.#value;
       } else if (this.#ended) {

@@ -87,8 +87,9 @@ abstract class ZnodeCache implements AsyncDisposable {
   }
 
   /**
-   * Whether the cache may be out of date by more than the changes in flight. True while disconnected, until the resync
-   * after that is complete, on a read-only server, while a request is being retried, while a cached znode is
+   * Whether the cache may be out of date by more than the changes in flight. True while disconnected or past the
+   * session's deadline (it reads the clock), until the resync after that is complete,
+   * on a read-only server, while a request is being retried, while a cached znode is
    * unreadable, and permanently once the cache has ended. With `unreadable: true`, unreadable znodes are marked
    * instead, and permissions make the cache stale only if the root's children cannot be listed.
    */

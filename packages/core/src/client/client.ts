@@ -8,7 +8,7 @@ import {
   validatePath,
 } from "../arguments/arguments.ts";
 import { type CallOptions, checkCallOptions, type ErrorContext, withDeadline } from "../async/deadline.ts";
-import { Gate } from "../async/gate.ts";
+import { Gate, type WaitOptions } from "../async/gate.ts";
 import { LatestValue } from "../async/latest-value.ts";
 import { AclPoller } from "../cache/acl-poller.ts";
 import { cacheReader } from "../cache/cache-reader.ts";
@@ -81,7 +81,10 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
   readonly #cacheExecutor: RequestExecutor;
   readonly #aclPoller = new AclPoller();
   readonly #containers = new ContainerSweeper();
-  readonly #state = new LatestValue<ConnectionState>("connecting");
+  readonly #state: LatestValue<ConnectionState> = new LatestValue<ConnectionState>(
+    "connecting",
+    () => this.#core.pendingCheck,
+  );
   /** Open while the client is connected. Calls wait here across reconnects and new sessions. */
   readonly #gate = new Gate();
   readonly #attempts = new Map<string, ConnectAttempt>();
@@ -112,7 +115,7 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
     this.defaultAcl = options.acl;
     const route = currentRoute(
       () => this.#core,
-      (waiting) => this.#gate.wait(waiting),
+      (waiting) => this.#whenConnected(waiting),
     );
     this.executor = new RequestExecutor(route, { ...this.#executorOptions(), outlivesSession: true });
     this.#cacheExecutor = new RequestExecutor(route, {
@@ -130,9 +133,13 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
     if (options.closeOnExit) void this.closed.then(closeOnExit(() => this.#exit()));
   }
 
-  /** The current state of the connection. */
+  /**
+   * The current state of the connection. It reads the clock, so it is `lost` after the session's deadline even if the
+   * process was frozen or the event loop was blocked.
+   */
   get state(): ConnectionState {
-    return this.#state.value;
+    const state = this.#state.value;
+    return (state === "connected" || state === "suspended") && this.#core.isOverdue ? "lost" : state;
   }
 
   /**
@@ -233,7 +240,8 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
   whenConnected(options: CallOptions = {}): Promise<Session> {
     const context: ErrorContext = { op: "whenConnected", options: callOptionNames, outcome: () => "not-applied" };
     return withDeadline(options, context, async ({ signal }) => {
-      await this.#gate.wait({ signal });
+      do await this.#whenConnected({ signal });
+      while (this.#core.isOverdue);
       return this.session;
     });
   }
@@ -386,6 +394,11 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
     return this.close();
   }
 
+  #whenConnected(options: WaitOptions): Promise<void> {
+    if (this.#core.isOverdue) this.#gate.close();
+    return this.#gate.wait(options);
+  }
+
   /** Unlike `close()`, this lets no recipe clean up: other processes must see a crash. */
   #exit(): Iterator<void> | undefined {
     const steps = this.#core.closeAtExit();
@@ -394,7 +407,7 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
   }
 
   #shutDown(forced: Error | undefined, timeoutMs: number): void {
-    if (this.state === "closed") return;
+    if (this.#state.value === "closed") return;
     // Change the state first: the next steps run application code, which may call close() again.
     this.#transition("closed");
     this.#state.end();
@@ -517,8 +530,8 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
  */
 function currentRoute(session: () => Route, whenConnected: Route["whenConnected"]): Route {
   return {
-    get connected() {
-      return session().connected;
+    get canSend() {
+      return session().canSend;
     },
     get sessionId() {
       return session().sessionId;

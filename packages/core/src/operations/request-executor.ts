@@ -123,7 +123,7 @@ export class RequestExecutor {
     const run = (): Promise<Reply<Name>> => {
       const { signal, timeoutMs } = callOptions;
       const needsTimer = timeoutMs !== undefined && timeoutMs !== Number.POSITIVE_INFINITY;
-      if (!this.#route.connected || needsTimer || (signal !== undefined && !isLive(signal))) {
+      if (needsTimer || !this.#route.canSend || (signal !== undefined && !isLive(signal))) {
         return this.#callWithRetries(operation, mode, callOptions);
       }
       const { sessionId, seenZxid } = this.#route;
@@ -187,7 +187,7 @@ export class RequestExecutor {
         first = undefined;
         throw error;
       }
-      if (!this.#route.connected) {
+      while (!this.#route.canSend) {
         isLate = true;
         await this.#route.whenConnected({ signal, limit });
       }
@@ -222,7 +222,7 @@ export class RequestExecutor {
         sessionSignal: () => this.#route.signal,
         shouldRetry: (error) => !isOver() && this.#canRetry(error, mode, lost),
         // Unsent requests wait for the next connection in the order of their calls, which the jitter would shuffle.
-        skipsDelay: (error) => isUnsent(error) && !this.#route.connected,
+        skipsDelay: (error) => isUnsent(error) && !this.#route.canSend,
       }).catch((error: unknown) => {
         // While the outcome of a write is unknown, report the error of the attempt whose response was lost.
         throw lost === undefined || mode === "read" ? error : lost.error;

@@ -9,7 +9,8 @@ export interface ContainerTracker {
 
 /** Where requests are sent: to one session, or to the client's current session. */
 export interface Route {
-  readonly connected: boolean;
+  /** Whether a server is connected, and the session's deadline has not passed. */
+  readonly canSend: boolean;
   /** The id of the session that would carry a request now; undefined if there is none. */
   readonly sessionId: bigint | undefined;
   /** The capabilities that both the driver and the connected server support. */

@@ -93,13 +93,15 @@ export class EphemeralNode implements AsyncDisposable {
     return this.#keeper.data;
   }
 
+  /** Reads the clock, like `isPresent`. */
   get state(): NodeState {
-    return this.#keeper.state.value;
+    const state = this.#keeper.state.value;
+    return state.kind === "present" && !this.isPresent ? { kind: "absent", reason: "session-lost" } : state;
   }
 
   /**
    * Whether the node is certain to exist. This getter reads the clock, so it is false after the session's local
-   * deadline even if the event loop was blocked or the process was frozen, and `state` has not changed yet.
+   * deadline even if the event loop was blocked or the process was frozen.
    */
   get isPresent(): boolean {
     return this.#keeper.isPresent;

@@ -70,7 +70,7 @@ export async function retryAcrossSessions<T>(
   let suspect: string | undefined;
   let losses = 0;
   for (;;) {
-    const isReady = client.state === "connected" && client.session.connected && signal?.aborted !== true;
+    const isReady = client.state === "connected" && coreOf(client.session).canSend && signal?.aborted !== true;
     const session = isReady ? client.session : await client.whenConnected({ signal });
     const startedAt = timers.performance.now();
     try {

@@ -39,6 +39,8 @@ export class SnapshotStore {
   readonly #failed: (message: string, cause: unknown) => void;
   #next: Snapshot["nodes"] | undefined;
   #newest: Snapshot["nodes"] | undefined;
+  /** When `#next` was last known to be current, in milliseconds since 1970. */
+  #currentAtMs = 0;
   #writing: Promise<void> | undefined;
 
   /** @param format the name and version of the recipe's file format */
@@ -72,15 +74,17 @@ export class SnapshotStore {
     return undefined;
   }
 
-  save(nodes: Snapshot["nodes"]): void {
+  /** @param ageMs how long ago the znodes were last known to be current */
+  save(nodes: Snapshot["nodes"], ageMs = 0): void {
+    this.#currentAtMs = wallClockMs() - Math.round(ageMs);
     this.#next = nodes;
     this.#newest = nodes;
     this.#writing ??= this.#write();
   }
 
   /** Records that the last saved state is still current, which resets its age. */
-  confirm(): void {
-    if (this.#newest !== undefined) this.save(this.#newest);
+  confirm(ageMs = 0): void {
+    if (this.#newest !== undefined) this.save(this.#newest, ageMs);
   }
 
   /** Resolves when all pending writes have succeeded or failed. */
@@ -96,7 +100,7 @@ export class SnapshotStore {
     for (let nodes = this.#next; nodes !== undefined; nodes = this.#next) {
       this.#next = undefined;
       try {
-        const content = contentOf(this.#format, this.#binding, { savedAtMs: wallClockMs(), nodes });
+        const content = contentOf(this.#format, this.#binding, { savedAtMs: this.#currentAtMs, nodes });
         if (content.length <= maxFileBytes) await writeAtomically(this.#file, content);
         else this.report(`cannot be written: it would exceed the size limit of ${maxFileBytes} bytes`);
       } catch (error) {

@@ -18,8 +18,8 @@ import { type EphemeralLedger, hasUniqueName } from "./ephemeral-ledger.ts";
 import { listSiblings } from "./list-ephemerals.ts";
 
 /** The part of a session that the check needs. */
-interface ResumedSession
-  extends Required<Pick<Route, "request" | "capabilities" | "sessionId" | "connected" | "backOff">> {
+interface ResumedSession extends Required<Pick<Route, "request" | "capabilities" | "sessionId" | "backOff">> {
+  readonly connected: boolean;
   /** Changes with each connection. */
   readonly info: unknown;
   readonly signal: AbortSignal;

@@ -1,6 +1,7 @@
 import type { Operation, OperationName, Reply } from "@quorate/protocol";
 import { onAbort, pause } from "../async/abort.ts";
 import { Gate, type WaitOptions } from "../async/gate.ts";
+import { inBackground } from "../diagnostics/callers.ts";
 import type { Logger } from "../diagnostics/logger.ts";
 import { allCapabilities, type DriverInfo, sharedCapabilities } from "../driver/capabilities.ts";
 import type { Capability } from "../driver/capability.ts";
@@ -17,9 +18,10 @@ import { ClosedError, SessionExpiredError } from "../errors/client-errors.ts";
 import { checkSupport } from "../errors/unsupported.ts";
 import type { Route } from "../operations/route.ts";
 import { transientBackoffMs } from "../retry/backoff.ts";
+import { wallClockMs } from "../time/clock.ts";
 import { certainUntil, marginOf } from "../time/session-deadline.ts";
 import { isSimulated, outsideSimulation } from "../time/simulation-scope.ts";
-import { clampDelay, timers } from "../time/timers.ts";
+import { clampDelay, nextImmediate, timers } from "../time/timers.ts";
 import type { SessionLink } from "../watch/session-link.ts";
 import type { WatchHub } from "../watch/watch-hub.ts";
 import { ContainerSweeper, type SweeperLink } from "./container-sweeper.ts";
@@ -63,6 +65,13 @@ export class SessionCore implements Route, SessionLink {
   #ended: Error | undefined;
   #endedAt: number | undefined;
   #disconnectedAt = 0;
+  /** What the driver last reported, whatever the clock says. */
+  #hasConnection = false;
+  /** Set from when a caller finds the deadline passed until the session has ended or the deadline has moved. */
+  #pendingCheck: Promise<void> | undefined;
+  /** The wall clock and the last acknowledgement when `canSend` last computed the deadline. */
+  #checkedAtWallMs = Number.NaN;
+  #checkedAcknowledgement: number | undefined;
   #timer: ReturnType<typeof setTimeout> | undefined;
 
   constructor(
@@ -125,7 +134,48 @@ export class SessionCore implements Route, SessionLink {
   }
 
   get connected(): boolean {
-    return this.#gate.isOpen;
+    return this.#hasConnection && !this.isOverdue;
+  }
+
+  /**
+   * `connected` for the path of a request, where a burst computes the deadline once a millisecond. The wall clock is
+   * cheap to read, and advances both while the process is stopped and while the machine sleeps.
+   */
+  get canSend(): boolean {
+    if (!this.#hasConnection || this.#pendingCheck !== undefined) return false;
+    const wallMs = wallClockMs();
+    const { acknowledgedAt } = this.#session;
+    if (wallMs === this.#checkedAtWallMs && acknowledgedAt === this.#checkedAcknowledgement) return true;
+    this.#checkedAtWallMs = wallMs;
+    this.#checkedAcknowledgement = acknowledgedAt;
+    return !this.isOverdue;
+  }
+
+  /**
+   * Whether the deadline has passed, but the session has not ended yet because no timer could run: the process was
+   * frozen, or the event loop was blocked. Everything that claims to be current depends on this. Reading it calls no
+   * listener: it only schedules the check that ends the session.
+   */
+  get isOverdue(): boolean {
+    return this.pendingCheck !== undefined;
+  }
+
+  /** While the session is overdue, a promise that resolves when it no longer is. */
+  get pendingCheck(): Promise<void> | undefined {
+    return this.#isCalledBySimulation ? outsideSimulation(() => this.#checkIfOverdue()) : this.#checkIfOverdue();
+  }
+
+  #checkIfOverdue(): Promise<void> | undefined {
+    if (this.#ended !== undefined || this.#info === undefined) return undefined;
+    if (this.#pendingCheck === undefined && this.#timeLeftMs() <= 0) {
+      this.#pendingCheck = inBackground(() => this.#checkDeadlineAfterIo());
+    }
+    return this.#pendingCheck;
+  }
+
+  /** The `performance.now()` timestamp at which the last request that confirmed the session was sent. */
+  get acknowledgedAt(): number | undefined {
+    return this.#session.acknowledgedAt;
   }
 
   get signal(): AbortSignal {
@@ -180,10 +230,11 @@ export class SessionCore implements Route, SessionLink {
 
   /** While disconnected, only the driver's capabilities count, because the next server may be newer than the last. */
   checkSupport(operation: Operation): Error | undefined {
-    return checkSupport(this.connected ? this.driverInfo : this.#driver, operation);
+    return checkSupport(this.#hasConnection ? this.driverInfo : this.#driver, operation);
   }
 
   whenConnected(options: WaitOptions = {}): Promise<void> {
+    if (this.isOverdue) this.#gate.close();
     return this.#gate.wait(options);
   }
 
@@ -266,7 +317,7 @@ export class SessionCore implements Route, SessionLink {
     if (this.#isCalledBySimulation) return outsideSimulation(() => this.end(reason, timeoutMs));
     const limitMs = Math.min(timeoutMs, this.#closeTimeLeftMs());
     this.containers.close();
-    if (this.connected && this.containers.isBehind && limitMs > 0) return this.#endAfterSweep(reason, limitMs);
+    if (this.#hasConnection && this.containers.isBehind && limitMs > 0) return this.#endAfterSweep(reason, limitMs);
     this.#finish(reason, () => {}, { timeoutMs: limitMs, seek: true });
     return this.#session.close({ reason });
   }
@@ -286,7 +337,7 @@ export class SessionCore implements Route, SessionLink {
 
   /** How long it is worth trying to close the session on a server. */
   #closeTimeLeftMs(): number {
-    if (this.connected) return Number.POSITIVE_INFINITY;
+    if (this.#hasConnection) return Number.POSITIVE_INFINITY;
     if (this.#info === undefined) return handshakeWaitMs;
     return Math.max(0, this.validUntil - timers.performance.now());
   }
@@ -295,6 +346,7 @@ export class SessionCore implements Route, SessionLink {
     if (this.#ended !== undefined) return;
     this.#info = info;
     this.capabilities = sharedCapabilities(this.driverInfo);
+    this.#hasConnection = true;
     this.#gate.open();
     this.containers.connected(info.readOnly ? undefined : this.#sweeperLink());
     this.#hooks.connected(info);
@@ -311,6 +363,7 @@ export class SessionCore implements Route, SessionLink {
     if (this.#ended !== undefined) return;
     this.containers.disconnected();
     this.#disconnectedAt = timers.performance.now();
+    this.#hasConnection = false;
     this.#gate.close();
     this.ephemerals.disconnected();
     this.#hooks.suspended(cause);
@@ -324,7 +377,7 @@ export class SessionCore implements Route, SessionLink {
   #timeLeftMs(): number {
     const now = timers.performance.now();
     if (this.#info?.readOnly !== true || this.#session.acknowledgedAt !== undefined) return this.validUntil - now;
-    return (this.connected ? now : this.#disconnectedAt) + this.#info.negotiatedTimeoutMs - now;
+    return (this.#hasConnection ? now : this.#disconnectedAt) + this.#info.negotiatedTimeoutMs - now;
   }
 
   /**
@@ -349,10 +402,21 @@ export class SessionCore implements Route, SessionLink {
     else timers.setImmediate(() => this.#checkDeadline());
   };
 
+  /** If the caller runs in an I/O callback, the event loop reads the socket only after the first immediate. */
+  async #checkDeadlineAfterIo(): Promise<void> {
+    await nextImmediate();
+    await nextImmediate();
+    this.#checkDeadline();
+  }
+
   #checkDeadline(): void {
     if (this.#ended !== undefined) return;
-    if (this.#timeLeftMs() > 0) return this.#watchDeadline();
-    this.#lose(deadlinePassed(), false);
+    if (this.#timeLeftMs() <= 0) return this.#lose(deadlinePassed(), false);
+    const wasOverdue = this.#pendingCheck !== undefined;
+    this.#pendingCheck = undefined;
+    // Calls and watches that found the session overdue continue as after a reconnect.
+    if (wasOverdue && this.#hasConnection) this.#connected(this.#info as Connected);
+    else this.#watchDeadline();
   }
 
   #lose(reason: Error, fatal: boolean): void {
@@ -368,6 +432,7 @@ export class SessionCore implements Route, SessionLink {
     if (this.#ended !== undefined) return;
     this.#endedAt = Math.min(this.validUntil, timers.performance.now());
     this.#ended = reason;
+    this.#hasConnection = false;
     timers.clearTimeout(this.#timer);
     this.#suspensionListeners.clear();
     this.#closeListeners.clear();

@@ -60,7 +60,7 @@ export class Session extends ZnodeOperations {
     return this.#core.validUntil;
   }
 
-  /** Whether the session is connected to a server. */
+  /** Whether the session is connected to a server, and its deadline has not passed. It reads the clock. */
   get connected(): boolean {
     return this.#core.connected;
   }
@@ -77,6 +77,11 @@ const cores = sharedState("session-cores", () => new WeakMap<Session, SessionCor
 /** The internals of a session, for recipes. */
 export function coreOf(session: Session): SessionCore {
   return cores.get(session) as SessionCore;
+}
+
+/** When the last request that confirmed the session was sent, as a `performance.now()` timestamp. */
+export function lastConfirmedAt(session: Session): number | undefined {
+  return cores.get(session)?.acknowledgedAt;
 }
 
 /** The operations that `batched()` returns. */

@@ -118,6 +118,11 @@ export const timers: Timers = {
   nextTick: realTimers.nextTick,
 };
 
+/** Yields to the event loop, so that the events that have arrived are handled. */
+export function nextImmediate(): Promise<void> {
+  return new Promise((resolve) => timers.setImmediate(resolve));
+}
+
 /** Node.js fires a timer immediately if its delay is longer than this. */
 const maxDelayMs = 2 ** 31 - 1;
 

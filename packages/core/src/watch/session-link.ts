@@ -9,7 +9,7 @@ export interface SessionLink {
   readonly capabilities: ReadonlySet<Capability>;
   /** Aborts when the session ends, with a typed reason. */
   readonly signal: AbortSignal;
-  /** Whether the session is currently connected. */
+  /** Whether the session is connected, and its deadline has not passed. */
   readonly connected: boolean;
   /** The session's last server. A read-only server has no quorum, so its state may be out of date. */
   readonly info: { readonly readOnly: boolean } | undefined;

@@ -84,6 +84,22 @@ describe("the local deadline", () => {
     await core.end(new ClosedError("done"), 2_000);
   });
 
+  it("holds back calls while it has passed, and continues if an unread response extends it", async () => {
+    const { core, session, endings } = open();
+    await session.connect();
+    await vi.advanceTimersByTimeAsync(5_000);
+    void core.request(sync);
+    const { validUntil } = core;
+    vi.spyOn(performance, "now").mockReturnValue(validUntil);
+    expect([core.connected, core.canSend]).toEqual([false, false]);
+    const waiting = trackSettled(core.whenConnected());
+    await session.respond();
+    expect(core.canSend).toBe(false);
+    await vi.advanceTimersByTimeAsync(5);
+    expect([waiting.state, core.connected, core.canSend, endings]).toEqual(["done", true, true, []]);
+    await core.end(new ClosedError("done"), 2_000);
+  });
+
   it("is extended if the session reconnects in time", async () => {
     const { core, session, endings, events } = open();
     await session.connect();

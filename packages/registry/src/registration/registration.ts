@@ -112,7 +112,7 @@ export class Registration<Payload = unknown> implements AsyncDisposable {
 
   /**
    * Whether the instance is certain to be registered. This getter reads the clock, so it is false after the session's
-   * local deadline even if the event loop was blocked or the process was frozen, and `state` has not changed yet.
+   * local deadline even if the event loop was blocked or the process was frozen.
    */
   get isPresent(): boolean {
     return this.#node.isPresent;

@@ -10,7 +10,7 @@ import { isPermanentError } from "../../errors/classify.ts";
 import { ClosedError, ConnectionLossError, SessionExpiredError } from "../../errors/client-errors.ts";
 import { NoAuthError } from "../../errors/server-errors.ts";
 import { coreOf, type Session } from "../../session/session.ts";
-import { clampDelay, timers } from "../../time/timers.ts";
+import { clampDelay, nextImmediate, timers } from "../../time/timers.ts";
 import { retryAcrossSessions, transientRetryDelayMs } from "../retry.ts";
 import { createNode } from "./create-node.ts";
 import type { DataAdapter } from "./data-adapter.ts";
@@ -47,7 +47,12 @@ interface RevisionResult {
  * closed. A single loop does all the work. Every event wakes the loop, which then checks what is due.
  */
 export class Keeper {
-  readonly state: LatestValue<NodeState> = new LatestValue<NodeState>({ kind: "absent", reason: "starting" });
+  readonly state: LatestValue<NodeState> = new LatestValue<NodeState>(
+    { kind: "absent", reason: "starting" },
+    () =>
+      // The loop needs a turn of its own to notice the end of the session.
+      this.#node && coreOf(this.#node.session).pendingCheck?.then(nextImmediate),
+  );
   #written: RevisionResult = { revision: 0 };
   /** Callers waiting for a write, with their revisions in ascending order. */
   readonly #writers = new Map<(outcome: RevisionResult | undefined) => void, number>();
