@@ -39,7 +39,10 @@ export class RunningService implements AsyncDisposable {
         name,
         port: bound,
         ...(host === "0.0.0.0" ? {} : { address: host }),
-        healthCheck: async (signal) => (await fetch(`http://127.0.0.1:${bound}/health`, { signal })).ok,
+        healthCheck: {
+          check: async (signal) => (await fetch(`http://127.0.0.1:${bound}/health`, { signal })).ok,
+          failureThreshold: 3,
+        },
       });
       return new RunningService(app, client, registration);
     } catch (error) {

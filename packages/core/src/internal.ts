@@ -59,7 +59,12 @@ export {
 export { DeletionWatch, pollWhileWaiting, waitForDeletion, watchOnce } from "./recipe/deletion-watch.ts";
 export { resolveDrainTimeoutMs, waitForCallback } from "./recipe/handover.ts";
 export { type DataAdapter, dataAdapter } from "./recipe/keep-alive/data-adapter.ts";
-export { type HealthCheck, type HealthCheckOptions, type HealthCheckResult } from "./recipe/keep-alive/health-check.ts";
+export {
+  type HealthCheck,
+  type HealthCheckOptions,
+  type HealthCheckResult,
+  replacedNode,
+} from "./recipe/keep-alive/health-check.ts";
 export { type AbsenceReason, type KeepMode, keepOptions, type NodeState } from "./recipe/keep-alive/options.ts";
 export { type SuspendedPolicy, suspendedPolicy } from "./recipe/lease/lease.ts";
 export { LeaseLoss } from "./recipe/lease/lease-loss.ts";

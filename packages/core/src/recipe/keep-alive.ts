@@ -8,6 +8,7 @@ import { nodeName } from "../znode/path.ts";
 import { checkClient } from "./check-client.ts";
 import { cleanupTimeoutMs } from "./cleanup.ts";
 import { type DataAdapter, dataAdapter } from "./keep-alive/data-adapter.ts";
+import { replacedNode } from "./keep-alive/health-check.ts";
 import { Keeper } from "./keep-alive/keeper.ts";
 import { creationOf, type KeepOptions, type NodeState } from "./keep-alive/options.ts";
 
@@ -57,8 +58,10 @@ export class EphemeralNode implements AsyncDisposable {
     const creation = creationOf(path, data, options);
     const { signal, timeoutMs, healthCheck } = options;
     const adapter = (options as { readonly [dataAdapter]?: DataAdapter })[dataAdapter];
+    const replaced = (options as { readonly [replacedNode]?: EphemeralNode })[replacedNode];
+    const health = replaced === undefined ? undefined : replaced.#keeper.health;
     const createNode = async (inner: CallOptions): Promise<EphemeralNode> => {
-      const keeper = new Keeper(client, creation, data, healthCheck, adapter);
+      const keeper = new Keeper(client, creation, data, healthCheck, adapter, health);
       const removeListener = onAbort(inner.signal, () => void keeper.close("undo"));
       let error: Error | undefined;
       try {

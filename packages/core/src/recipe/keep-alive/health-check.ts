@@ -1,5 +1,5 @@
 import { checkOptions, defineOptions, type OptionNames } from "../../arguments/arguments.ts";
-import { checkNumber, invalidArgument } from "../../arguments/ranges.ts";
+import { checkInteger, checkNumber, invalidArgument } from "../../arguments/ranges.ts";
 import { pause } from "../../async/abort.ts";
 import { withDeadlineSignal } from "../../async/deadline.ts";
 import { type Logger, silentLogger } from "../../diagnostics/logger.ts";
@@ -14,23 +14,70 @@ export interface HealthCheckOptions {
   readonly intervalMs?: number | undefined;
   /** Milliseconds after which a check counts as failed. Default 5,000. */
   readonly timeoutMs?: number | undefined;
+  /** The number of consecutive failed checks that remove the node, at least 1. Default 1. */
+  readonly failureThreshold?: number | undefined;
+  /**
+   * The number of consecutive passed checks that create the node, at least 1. As with a readiness probe of Kubernetes,
+   * this also applies at the start. Default 1.
+   */
+  readonly successThreshold?: number | undefined;
 }
 
-const checkNames: OptionNames<HealthCheckOptions> = defineOptions({ check: true, intervalMs: true, timeoutMs: true });
+const checkNames: OptionNames<HealthCheckOptions> = defineOptions({
+  check: true,
+  intervalMs: true,
+  timeoutMs: true,
+  failureThreshold: true,
+  successThreshold: true,
+});
 
 /** `false` means unhealthy. Any other result, including `undefined`, means healthy. */
 export type HealthCheckResult = boolean | undefined | void;
 
-/** Runs a health check periodically and holds its latest result. */
+/**
+ * The key of an internal option of `EphemeralNode.keep()`, whose value is the node that the new one replaces. The new
+ * node's checks continue that node's counts.
+ */
+export const replacedNode: unique symbol = Symbol.for("quorate.keep.replaced-node");
+
+/** The results of the checks so far. */
+export interface HealthHistory {
+  /** Undefined until a check has failed or `successThreshold` checks have passed. */
+  readonly isHealthy: boolean | undefined;
+  /** The number of consecutive failed checks. */
+  readonly failures: number;
+  /** The number of consecutive passed checks. */
+  readonly successes: number;
+}
+
+const noHistory: HealthHistory = { isHealthy: undefined, failures: 0, successes: 0 };
+
+function withResult(before: HealthHistory, hasPassed: boolean, options: HealthCheckOptions): HealthHistory {
+  const { failureThreshold = 1, successThreshold = 1 } = options;
+  if (hasPassed) {
+    const successes = before.successes + 1;
+    return { isHealthy: successes >= successThreshold || before.isHealthy, failures: 0, successes };
+  }
+  const failures = before.failures + 1;
+  return { isHealthy: before.isHealthy === true && failures < failureThreshold, failures, successes: 0 };
+}
+
+/** Runs a health check periodically and applies its thresholds. */
 export class HealthGate {
   #isHealthy: boolean | undefined;
+  #history: HealthHistory;
   readonly #options: HealthCheckOptions;
   readonly #logger: Logger;
   readonly #onChange: () => void;
   readonly #stop = new AbortController();
 
   /** @throws InvalidArgumentError */
-  constructor(healthCheck: HealthCheck, onChange: () => void, logger: Logger = silentLogger) {
+  constructor(
+    healthCheck: HealthCheck,
+    onChange: () => void,
+    logger: Logger = silentLogger,
+    history: HealthHistory = noHistory,
+  ) {
     const options: HealthCheckOptions = typeof healthCheck === "function" ? { check: healthCheck } : healthCheck;
     if (typeof options?.check !== "function") {
       throw invalidArgument("healthCheck.check", "a function", options?.check, { op: "healthCheck" });
@@ -40,15 +87,24 @@ export class HealthGate {
     for (const [option, value] of Object.entries({ intervalMs, timeoutMs })) {
       checkNumber(`healthCheck.${option}`, value, { min: 0, max: Number.POSITIVE_INFINITY }, { op: "healthCheck" });
     }
+    const { failureThreshold = 1, successThreshold = 1 } = options;
+    for (const [option, value] of Object.entries({ failureThreshold, successThreshold })) {
+      checkInteger(`healthCheck.${option}`, value, { min: 1 }, { op: "healthCheck" });
+    }
+    this.#history = history;
     this.#options = options;
     this.#logger = logger;
     this.#onChange = onChange;
     void this.#run(this.#stop.signal);
   }
 
-  /** Undefined until the first check has finished. */
+  /** Undefined until the first checks have a result. */
   get isHealthy(): boolean | undefined {
     return this.#isHealthy;
+  }
+
+  get history(): HealthHistory {
+    return this.#history;
   }
 
   stop(): void {
@@ -58,8 +114,10 @@ export class HealthGate {
   async #run(signal: AbortSignal): Promise<void> {
     const { intervalMs = 5_000 } = this.#options;
     while (!signal.aborted) {
-      const isHealthy = await this.#check(signal);
+      const hasPassed = await this.#check(signal);
       if (signal.aborted) return;
+      this.#history = withResult(this.#history, hasPassed, this.#options);
+      const { isHealthy } = this.#history;
       const hasChanged = isHealthy !== this.#isHealthy;
       this.#isHealthy = isHealthy;
       if (hasChanged) this.#onChange();
@@ -74,7 +132,7 @@ export class HealthGate {
       return (await withDeadlineSignal({ signal, timeoutMs }, { op: "healthCheck" }, check)) !== false;
     } catch (error) {
       // Log only the first of several consecutive failures.
-      if (!signal.aborted && this.#isHealthy !== false) this.#logger.warn("health check failed", { error });
+      if (!signal.aborted && this.#history.failures === 0) this.#logger.warn("health check failed", { error });
       return false;
     }
   }

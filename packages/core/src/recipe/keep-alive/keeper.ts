@@ -14,7 +14,7 @@ import { clampDelay, nextImmediate, timers } from "../../time/timers.ts";
 import { retryAcrossSessions, transientRetryDelayMs } from "../retry.ts";
 import { createNode } from "./create-node.ts";
 import type { DataAdapter } from "./data-adapter.ts";
-import { type HealthCheck, HealthGate } from "./health-check.ts";
+import { type HealthCheck, HealthGate, type HealthHistory } from "./health-check.ts";
 import { type Creation, isSessionBound, type NodeState } from "./options.ts";
 import { logLeft, type OwnNode, removeOwn, statOrNoAuth, writeOwn } from "./own-node.ts";
 import { Ownership } from "./ownership.ts";
@@ -92,6 +92,7 @@ export class Keeper {
     data: Data,
     healthCheck: HealthCheck | undefined,
     adapter?: DataAdapter,
+    health?: HealthHistory,
   ) {
     this.#adapter = adapter;
     this.#client = client;
@@ -103,7 +104,7 @@ export class Keeper {
     this.#gate =
       healthCheck === undefined
         ? undefined
-        : inBackground(() => new HealthGate(healthCheck, () => this.#wakeup.notify(), client.logger));
+        : inBackground(() => new HealthGate(healthCheck, () => this.#wakeup.notify(), client.logger, health));
     if (!this.#ownership.hasUniqueName) {
       this.#siblings = new Siblings(client, creation.path, {
         isClosing: () => this.#stop.signal.aborted,
@@ -114,6 +115,10 @@ export class Keeper {
     }
     this.#stopAdapter = inBackground(() => adapter?.watch(() => this.#touch()));
     void inBackground(() => this.#run());
+  }
+
+  get health(): HealthHistory | undefined {
+    return this.#gate?.history;
   }
 
   get data(): Data {
