@@ -2,16 +2,20 @@ import { type Acl, type Client, ClosedError } from "@quorate/core";
 import {
   callOptionNames,
   checkOptions,
+  type DataAdapter,
+  dataAdapter,
   defineOptions,
   drainOf,
   type HealthCheck,
   type NodeState,
   type OptionNames,
   onAbort,
+  replacedNode,
 } from "@quorate/core/internal";
 import { type CallOptions, EphemeralNode, withDeadline } from "@quorate/core/recipe";
 import type { ServiceInstance } from "../entry/service-instance.ts";
 import { disabledIfDraining, untilDisabled } from "../registration/draining.ts";
+import { localAddress } from "../registration/registration.ts";
 import { type DubboPayload, providerOf } from "./provider.ts";
 import { encodeUrl, type ProviderDetails, type ProviderOptions, providerUrl } from "./provider-url.ts";
 
@@ -44,34 +48,65 @@ export function providerEntry(
   return { options, directory, instance: providerOf(options.name, `${directory}/${encodeUrl(url, context)}`, url) };
 }
 
+interface KeepEntryOptions {
+  readonly signal: AbortSignal | undefined;
+  /** The node of the provider's previous URL. */
+  readonly replaced?: EphemeralNode;
+  beforeCreate(): Promise<void>;
+}
+
 /** As in Java, the znode's data is the provider's address. */
-export function keepEntry(client: Client, entry: ProviderEntry, { signal }: CallOptions): Promise<EphemeralNode> {
+function keepEntry(client: Client, entry: ProviderEntry, options: KeepEntryOptions): Promise<EphemeralNode> {
   const { address, acl, healthCheck } = entry.options;
-  return EphemeralNode.keep(client, entry.instance.path, address, { acl, healthCheck, signal });
+  const { signal, replaced, beforeCreate } = options;
+  const adapter: DataAdapter = { prepare: beforeCreate, adapt: (data) => data, watch: () => () => {} };
+  const keepOptions = { acl, healthCheck, signal, [dataAdapter]: adapter, [replacedNode]: replaced };
+  return EphemeralNode.keep(client, entry.instance.path, address, keepOptions);
+}
+
+interface OpenOptions {
+  readonly signal: AbortSignal | undefined;
+  readonly hasDefaultAddress: boolean;
+  onClose(): Promise<void>;
 }
 
 /**
  * A provider that stays registered until the application closes it. After the session expires or another client deletes
- * the entry, it is registered again with the same URL, so its warm-up does not restart.
+ * the entry, it is registered again with the same URL, so its warm-up does not restart. Only a default address is
+ * determined again.
  */
 export class DubboRegistration implements AsyncDisposable {
   readonly #client: Client;
   readonly #onClose: () => Promise<void>;
+  readonly #hasDefaultAddress: boolean;
   readonly #closing = new AbortController();
   readonly #leaveDrain: () => void;
   #entry: ProviderEntry;
   #node: EphemeralNode;
   /** Resolves when all updates so far have ended. */
   #updates: Promise<void> = Promise.resolve();
+  /** Called when an update has begun to close the previous node. */
+  #onReplaced: (() => void) | undefined;
   #closed: Promise<void> | undefined;
 
-  /** Use `DubboRegistry.register()`. */
-  constructor(client: Client, entry: ProviderEntry, node: EphemeralNode, onClose: () => Promise<void>) {
+  private constructor(client: Client, entry: ProviderEntry, node: EphemeralNode, options: OpenOptions) {
     this.#client = client;
     this.#entry = entry;
     this.#node = node;
-    this.#onClose = onClose;
+    this.#onClose = options.onClose;
+    this.#hasDefaultAddress = options.hasDefaultAddress;
     this.#leaveDrain = drainOf(client).addRegistration(`registration ${entry.directory}`, () => this.#disable());
+  }
+
+  /** Use `DubboRegistry.register()`. */
+  static async open(client: Client, entry: ProviderEntry, options: OpenOptions): Promise<DubboRegistration> {
+    let registration: DubboRegistration | undefined;
+    const beforeCreate = async (): Promise<void> => {
+      if (registration !== undefined) await registration.#refreshAddress(entry);
+    };
+    const node = await keepEntry(client, entry, { signal: options.signal, beforeCreate });
+    registration = new DubboRegistration(client, entry, node, options);
+    return registration;
   }
 
   /** The provider as it is registered, without the operators' rules. */
@@ -101,11 +136,7 @@ export class DubboRegistration implements AsyncDisposable {
     checkOptions(details, detailOptions, context);
     checkOptions(options, callOptionNames, context);
     const given = Object.fromEntries(Object.entries(details).filter(([, value]) => value !== undefined));
-    await withDeadline(options, context, ({ signal }) => {
-      const update = this.#updates.then(() => this.#replace(given, signal));
-      this.#updates = update.catch(() => {});
-      return update;
-    });
+    await withDeadline(options, context, ({ signal }) => this.#enqueue(given, signal));
   }
 
   /**
@@ -132,11 +163,35 @@ export class DubboRegistration implements AsyncDisposable {
     if (isEnabled) void node.close();
   }
 
+  /**
+   * Runs before each create of the entry. The address is part of the znode's name, so a new address needs a new node,
+   * and the create waits until that node has replaced its own. If that fails, the keeper logs the error and retries.
+   */
+  async #refreshAddress(entry: ProviderEntry): Promise<void> {
+    if (entry !== this.#entry || this.#currentAddress() === entry.options.address) return;
+    // The update itself ends only after this node's keeper has.
+    await new Promise<void>((resolve, reject) => {
+      this.#onReplaced = resolve;
+      this.#enqueue({}, undefined).then(resolve, reject);
+    });
+  }
+
+  #currentAddress(): string | undefined {
+    const { address } = this.#entry.options;
+    return this.#hasDefaultAddress ? localAddress(this.#client, address) : address;
+  }
+
+  #enqueue(details: ProviderDetails, signal: AbortSignal | undefined): Promise<void> {
+    const update = this.#updates.then(() => this.#replace(details, signal));
+    this.#updates = update.catch(() => {});
+    return update;
+  }
+
   async #replace(details: ProviderDetails, signal: AbortSignal | undefined): Promise<void> {
     const closing = this.#closing.signal;
     closing.throwIfAborted();
     const { options, directory, instance } = this.#entry;
-    const changed = disabledIfDraining(this.#client, { ...options, ...details });
+    const changed = disabledIfDraining(this.#client, { ...options, ...details, address: this.#currentAddress() });
     const entry = providerEntry(changed, directory, instance.registrationTimeUTC, "update");
     if (entry.instance.path === instance.path) return;
     const stop = new AbortController();
@@ -144,13 +199,16 @@ export class DubboRegistration implements AsyncDisposable {
     if (signal?.aborted) stop.abort();
     const old = this.#node;
     try {
-      this.#node = await keepEntry(this.#client, entry, { signal: stop.signal });
+      const beforeCreate = () => this.#refreshAddress(entry);
+      this.#node = await keepEntry(this.#client, entry, { signal: stop.signal, replaced: old, beforeCreate });
     } catch (error) {
       throw closing.aborted ? closing.reason : error;
     } finally {
       for (const remove of removers) remove();
     }
     this.#entry = entry;
-    await old.close();
+    const closed = old.close();
+    this.#onReplaced?.();
+    await closed;
   }
 }

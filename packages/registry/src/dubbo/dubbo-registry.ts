@@ -33,7 +33,7 @@ import { disabledIfDraining } from "../registration/draining.ts";
 import { localAddress, pathOf } from "../registration/registration.ts";
 import { type DubboApplicationPayload, decodeApplication, withProtocol } from "./application.ts";
 import { mappingLayout } from "./application-mapping.ts";
-import { type DubboRegisterOptions, DubboRegistration, keepEntry, providerEntry } from "./dubbo-registration.ts";
+import { type DubboRegisterOptions, DubboRegistration, providerEntry } from "./dubbo-registration.ts";
 import { interfaceLayout } from "./interface-layout.ts";
 import { interfacePath, openInterfaceNames } from "./interface-names.ts";
 import { warnIfSkipped } from "./migration-warning.ts";
@@ -134,7 +134,7 @@ export class DubboRegistry implements AsyncDisposable {
   readonly #discovery: Discovery;
   readonly #opening = new OpeningCalls();
   /** By id; undefined until `register()` resolves. Consumers see only one provider for each id. */
-  readonly #registrations = new Map<string, DubboRegistration | undefined>();
+  readonly #registrations = new Map<string | symbol, DubboRegistration | undefined>();
 
   /** @throws InvalidArgumentError */
   constructor(client: Client, options: DubboRegistryOptions = {}) {
@@ -293,21 +293,26 @@ export class DubboRegistry implements AsyncDisposable {
     const timestamp = wallClockMs();
     const currentEntry = () => providerEntry(disabledIfDraining(client, provider), directory, timestamp, "register");
     const { id } = currentEntry().instance;
-    if (this.#registrations.has(id)) {
+    // A registration keeps its key when its default address changes.
+    if (Array.from(this.#registrations).some(([key, each]) => (each?.instance.id ?? key) === id)) {
       const message = `${id} is already registered through this registry: call update() to change it, or close it first`;
       throw new InvalidArgumentError(message, context);
     }
-    this.#registrations.set(id, undefined);
-    const forget = (): void => void this.#registrations.delete(id);
+    const key = this.#registrations.has(id) ? Symbol(id) : id;
+    this.#registrations.set(key, undefined);
+    const forget = (): void => void this.#registrations.delete(key);
     const untrack = drainOf(client).trackRegistering(`registration ${directory}`);
     try {
       await this.#createDirectory(directory, options.acl, call);
       // The drain may have begun meanwhile.
       const entry = currentEntry();
-      const node = await keepEntry(client, entry, call);
+      const registration = await DubboRegistration.open(client, entry, {
+        signal: call.signal,
+        hasDefaultAddress: options.address === undefined,
+        onClose: (): Promise<void> => stopWatching().then(forget),
+      });
       const stopWatching = warnIfSkipped(client, this.#mappingLayout(options.name, {}), entry.instance);
-      const registration = new DubboRegistration(client, entry, node, () => stopWatching().then(forget));
-      this.#registrations.set(id, registration);
+      this.#registrations.set(key, registration);
       return registration;
     } catch (error) {
       forget();

@@ -1,5 +1,5 @@
 import { networkInterfaces } from "node:os";
-import { type Acl, type Client, InvalidArgumentError } from "@quorate/core";
+import { type Acl, type Client, InvalidArgumentError, type Session } from "@quorate/core";
 import {
   callOptionNames,
   checkInteger,
@@ -43,6 +43,7 @@ export class Registration<Payload = unknown> implements AsyncDisposable {
   readonly #onClose: (registration: Registration<Payload>) => void;
   readonly #leaveDrain: () => void;
   #instance: ServiceInstance<Payload>;
+  #hasDefaultAddress: boolean;
 
   private constructor(
     client: Client,
@@ -55,6 +56,7 @@ export class Registration<Payload = unknown> implements AsyncDisposable {
     this.#node = node;
     this.#instance = instance;
     this.#options = options;
+    this.#hasDefaultAddress = options.address === undefined;
     this.#onClose = onClose;
     this.#leaveDrain = drainOf(client).addRegistration(`registration ${instance.path}`, () =>
       untilDisabled(node, this.update({ enabled: false })),
@@ -73,19 +75,26 @@ export class Registration<Payload = unknown> implements AsyncDisposable {
     const entry = encodeInstance(instance, springCloud);
     const disabled = encodeInstance({ ...instance, enabled: false }, springCloud);
     const guard = isDubboPayload(instance.payload) ? undefined : new DubboGuard(client, instance.path);
+    const adapter = disablingAdapter(client, entry, disabled, guard);
+    let registration: Registration<Payload> | undefined;
+    const prepare = async (session: Session): Promise<void> => {
+      await adapter.prepare(session);
+      if (registration !== undefined) registration.#refreshAddress();
+    };
     const keepOptions = {
       mode: modes[instance.serviceType],
       signal,
       timeoutMs,
       ...(acl !== undefined && { acl }),
       ...(healthCheck !== undefined && { healthCheck }),
-      [dataAdapter]: disablingAdapter(client, entry, disabled, guard),
+      [dataAdapter]: { ...adapter, prepare },
     };
     const keep = () => EphemeralNode.keep(client, instance.path, entry, keepOptions);
     const untrack = drainOf(client).trackRegistering(`registration ${instance.path}`);
     try {
       const node = await (guard === undefined ? keep() : guard.admit(signal, keep));
-      return new Registration(client, node, instance, options, onClose);
+      registration = new Registration(client, node, instance, options, onClose);
+      return registration;
     } finally {
       untrack();
     }
@@ -149,11 +158,16 @@ export class Registration<Payload = unknown> implements AsyncDisposable {
       throw new InvalidArgumentError(message, { op: "update", path: before.path });
     }
     const entry = encodeInstance(changed, springCloud, "update");
+    const hadDefaultAddress = this.#hasDefaultAddress;
     this.#instance = changed;
+    this.#hasDefaultAddress &&= details.address === undefined;
     try {
       await this.#node.set(entry, options);
     } catch (error) {
-      if (this.#instance === changed && this.#node.data !== entry) this.#instance = before;
+      if (this.#instance === changed && this.#node.data !== entry) {
+        this.#instance = before;
+        this.#hasDefaultAddress = hadDefaultAddress;
+      }
       throw error;
     }
   }
@@ -182,13 +196,22 @@ export class Registration<Payload = unknown> implements AsyncDisposable {
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }
+
+  /** Runs before each create, which then writes the new address. The keeper logs and retries a create that fails. */
+  #refreshAddress(): void {
+    if (!this.#hasDefaultAddress) return;
+    const address = localAddress(this.#client, this.#instance.address);
+    if (address === this.#instance.address) return;
+    this.#instance = disabledIfDraining(this.#client, { ...this.#instance, address });
+    this.#node.set(encodeInstance(this.#instance, this.#options.springCloud)).catch(() => {});
+  }
 }
 
 /** The details that may change while an instance is registered. */
 export interface InstanceDetails<Payload = unknown> {
   /**
    * A host name or IP address. Default: the address of the interface that reaches the ensemble, with a warning if that
-   * is loopback.
+   * is loopback. The default is determined again whenever the entry is recreated.
    */
   readonly address?: string | undefined;
   /** From 1 to 65535. */
@@ -342,8 +365,13 @@ const loopback = /^(?:127\.|::1$)/;
  * The default address to register: that of the interface that reaches the ensemble. If the driver does not report it,
  * this is the first non-loopback address, as in Curator. A tunnel, a proxy or a local server can make the result a
  * loopback address. That only logs a warning, because only the application knows where it listens.
+ *
+ * @param previous the last result, which stays unless the driver reports another address
  */
-export function localAddress({ localAddress: towardsServer, logger }: Client): string {
+export function localAddress({ localAddress: towardsServer, logger }: Client, previous?: string): string {
+  if (previous !== undefined && (towardsServer === undefined || towardsServer.replace(mapped, "") === previous)) {
+    return previous;
+  }
   const external = externalAddress();
   const address = towardsServer?.replace(mapped, "") ?? external ?? "127.0.0.1";
   if (loopback.test(address)) {
