@@ -1,4 +1,5 @@
 import { randomUUID } from "node:crypto";
+import { isIP } from "node:net";
 import { type GenerateResult, generate, type SelfsignedOptions } from "selfsigned";
 
 export interface KeyPair {
@@ -43,6 +44,21 @@ export async function makeCertificates(): Promise<Certificates> {
   });
   const client = await issue("client", { ca, extensions: [{ name: "extKeyUsage", clientAuth: true }] });
   return { ca: authority.cert, server: pairOf(server), client: pairOf(client) };
+}
+
+/** A self-signed certificate for these host names and IP addresses, which a client can trust as its own authority. */
+export async function certificateFor(...hosts: readonly string[]): Promise<KeyPair> {
+  const altNames = hosts.map((host) =>
+    isIP(host) ? { type: 7 as const, ip: host } : { type: 2 as const, value: host },
+  );
+  return pairOf(
+    await issue(randomUUID(), {
+      extensions: [
+        { name: "basicConstraints", cA: true },
+        { name: "subjectAltName", altNames },
+      ],
+    }),
+  );
 }
 
 function issue(commonName: string, options: SelfsignedOptions): Promise<GenerateResult> {

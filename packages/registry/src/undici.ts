@@ -1,8 +1,13 @@
 import type { ServiceSource } from "./discovery/discovery.ts";
 import { checkRuntime } from "./undici/check-runtime.ts";
-import { type ComposedDispatcher, type DispatcherOptions, ServiceDispatcher } from "./undici/service-dispatcher.ts";
+import {
+  type ComposedDispatcher,
+  type DispatcherOptions,
+  type FetchDispatcher,
+  ServiceDispatcher,
+} from "./undici/service-dispatcher.ts";
 
-export type { ComposedDispatcher, DispatcherOptions, ServiceDispatcher };
+export type { ComposedDispatcher, DispatcherOptions, FetchDispatcher, ServiceDispatcher };
 
 /**
  * Creates a dispatcher for undici and the global `fetch`, which routes `http://orders.service/path` to an instance of
@@ -10,14 +15,18 @@ export type { ComposedDispatcher, DispatcherOptions, ServiceDispatcher };
  * temporarily ejected. If there is no instance, the request fails with NoInstanceError. Close the dispatcher when you
  * are done.
  *
- * `https://` uses the instance's `sslPort`, and the instance's `uriSpec` applies if it has one. The first request to a
- * service waits for discovery for up to `timeoutMs` milliseconds, by default 10,000.
+ * `https://` uses the instance's `sslPort`, and the instance's `uriSpec` applies if it has one. The certificate must
+ * be valid for the URL's host name or for the instance's address. The first request to a service waits for discovery
+ * for up to `timeoutMs` milliseconds, by default 10,000.
  *
  * @throws InvalidArgumentError
  * @throws UnsupportedError on Bun, and on Deno unless the global `fetch` is undici's, because their own `fetch` ignores
  *   dispatchers
  */
-export function createDispatcher(registry: ServiceSource, options: DispatcherOptions = {}): ServiceDispatcher {
+export function createDispatcher(
+  registry: ServiceSource,
+  options: DispatcherOptions = {},
+): ServiceDispatcher & FetchDispatcher {
   checkRuntime("createDispatcher");
-  return new ServiceDispatcher(registry, options);
+  return new ServiceDispatcher(registry, options) as ServiceDispatcher & FetchDispatcher;
 }

@@ -4,7 +4,7 @@ import { Agent, fetch, interceptors, request, setGlobalDispatcher } from "undici
 
 /**
  * Compiled against the types of each undici version, and never run: the dispatcher must be accepted wherever undici
- * takes one.
+ * or the global `fetch` takes one.
  */
 export async function call(registry: ServiceRegistry): Promise<number> {
   await using dispatcher = createDispatcher(registry, { dispatcher: new Agent(), keyOf: ({ path }) => path });
@@ -12,5 +12,7 @@ export async function call(registry: ServiceRegistry): Promise<number> {
   await fetch("http://orders.service", { dispatcher });
   await using retrying = dispatcher.compose(interceptors.retry());
   await fetch("http://orders.service", { dispatcher: retrying });
+  await globalThis.fetch("http://orders.service", { dispatcher });
+  await globalThis.fetch("http://orders.service", { dispatcher: retrying });
   return (await request("http://orders.service", { dispatcher })).statusCode;
 }

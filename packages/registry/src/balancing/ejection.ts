@@ -8,9 +8,16 @@ import {
 } from "@quorate/core/internal";
 
 /**
- * The result of a call. `cancelled` means that the caller aborted it, and does not count for or against the instance.
+ * The result of a call. `cancelled` means that the caller aborted it for another reason than a timeout, and does not
+ * count for or against the instance.
  */
 export type CallOutcome = "success" | "failure" | "cancelled";
+
+/** Whether this is the reason of `AbortSignal.timeout()`, or the `AbortError` in which Node.js' own APIs wrap it. */
+export function isTimeout(reason: unknown): boolean {
+  const error = reason as { readonly name?: unknown; readonly cause?: Error | null } | null | undefined;
+  return (error?.name === "AbortError" ? error.cause : error)?.name === "TimeoutError";
+}
 
 interface InstanceRecord {
   lastPick: number;

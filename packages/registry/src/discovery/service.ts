@@ -12,7 +12,7 @@ import {
   WaiterQueue,
 } from "@quorate/core/internal";
 import { type CallOptions, withDeadline } from "@quorate/core/recipe";
-import { type CallOutcome, InstanceStats, type ResolvedEjectionPolicy } from "../balancing/ejection.ts";
+import { type CallOutcome, InstanceStats, isTimeout, type ResolvedEjectionPolicy } from "../balancing/ejection.ts";
 import { type Enabled, Picker, type PickOptions, pickOptions } from "../balancing/picker.ts";
 import type { Strategy } from "../balancing/strategies.ts";
 import type { WarmUp } from "../balancing/warm-up.ts";
@@ -155,7 +155,7 @@ export class Service<Payload = unknown> implements AsyncDisposable {
 
   /**
    * Picks an instance, calls `call` with it and reports the result: success if it resolves, failure if it rejects,
-   * cancelled if it rejects with an `AbortError`.
+   * cancelled if it rejects with an `AbortError` whose cause is not a timeout.
    *
    * @throws NoInstanceError; errors of `call`
    */
@@ -169,7 +169,8 @@ export class Service<Payload = unknown> implements AsyncDisposable {
       this.report(instance, "success");
       return result;
     } catch (error) {
-      this.report(instance, (error as Error | undefined)?.name === "AbortError" ? "cancelled" : "failure");
+      const isCancelled = (error as Error | undefined)?.name === "AbortError" && !isTimeout(error);
+      this.report(instance, isCancelled ? "cancelled" : "failure");
       throw error;
     }
   }

@@ -7,6 +7,8 @@ export interface RequestEnd {
   readonly error: Error | undefined;
   /** Whether the caller aborted the request. */
   readonly isCancelled: boolean;
+  /** Whether the request waited for the server: it was sent, and the caller had not paused the response. */
+  readonly wasWaiting: boolean;
 }
 
 export interface Observer {
@@ -22,6 +24,8 @@ export interface Observer {
 /** Derived from `dispatch`, because undici has changed the type's name. */
 export type Handler = Parameters<Dispatcher["dispatch"]>[1];
 type Arguments = readonly unknown[];
+/** Runs instead of a handler's method, and calls that method through `next`. */
+type Hook = (args: Arguments, next: (args: Arguments) => unknown) => unknown;
 
 /**
  * Wraps a handler so that it also notifies an observer. undici has two handler interfaces: the legacy one up to version
@@ -35,66 +39,74 @@ export function observed(handler: Handler, observer: Observer): Handler {
       const value: unknown = Reflect.get(target, key, target);
       if (typeof value !== "function") return value;
       const hook = hooks.get(key);
-      return (...args: Arguments): unknown => {
-        const passedOn = hook === undefined ? args : hook(args);
-        return passedOn === undefined ? undefined : Reflect.apply(value, target, passedOn);
-      };
+      const next = (args: Arguments): unknown => Reflect.apply(value, target, args);
+      return (...args: Arguments): unknown => (hook === undefined ? next(args) : hook(args, next));
     },
   });
 }
 
-/**
- * Hooks that run before each handler method. A hook returns the arguments to pass on, or undefined to suppress the
- * call.
- */
-function hooksOf(observer: Observer): ReadonlyMap<unknown, (args: Arguments) => Arguments | undefined> {
+function hooksOf(observer: Observer): ReadonlyMap<unknown, Hook> {
   let hasBegun = false;
-  let isAborted = false;
+  /** Stays false if the caller gave up before there was a connection, because undici then aborts at the start. */
+  let isSent = false;
   let isOver = false;
   let status: number | undefined;
-  const began = (args: Arguments): Arguments => {
-    hasBegun = true;
-    return args;
-  };
+  /** The state of a legacy handler, which has no controller. */
+  const legacy = { aborted: false, paused: false };
   const recordStatus = (code: unknown): void => {
     // Other 1xx statuses are informational and precede the final response.
     if ((code as number) >= 200 || code === 101) status = code as number;
   };
-  const ended = (error?: Error, isCancelled = false): void => {
-    if (!isOver) observer.ended({ status, error, isCancelled });
+  const ended = (error?: Error, flow?: Flow): void => {
+    const wasWaiting = isSent && flow?.paused !== true;
+    if (!isOver) observer.ended({ status, error, isCancelled: flow?.aborted === true, wasWaiting });
     isOver = true;
   };
-  const upgraded = (code: unknown, args: Arguments): Arguments => {
-    recordStatus(code);
-    ended();
-    return args;
+  const begin = (flow: Flow, start: () => unknown): unknown => {
+    hasBegun = true;
+    const result = start();
+    isSent = flow?.aborted !== true;
+    return result;
   };
-  const failed = (error: Error, isCancelled: boolean, args: Arguments): Arguments | undefined => {
-    if (!hasBegun && observer.failedEarly(error)) return undefined;
-    ended(error, isCancelled);
-    return args;
+  const failed = (error: unknown, flow: Flow, passOn: () => unknown): unknown => {
+    if (!hasBegun && observer.failedEarly(error as Error)) return undefined;
+    ended(error as Error, flow);
+    return passOn();
   };
-  const abortable = ([abort, ...rest]: Arguments): Arguments => [
-    (reason: unknown): void => {
-      isAborted = true;
+  const onConnect: Hook = ([abort, ...rest], next) => {
+    const observedAbort = (reason: unknown): void => {
+      legacy.aborted = true;
       (abort as (reason: unknown) => void)(reason);
-    },
-    ...rest,
-  ];
-  return new Map<unknown, (args: Arguments) => Arguments | undefined>([
-    ["onConnect", (args) => abortable(began(args))],
-    ["onHeaders", (args) => (recordStatus(args[0]), args)],
-    ["onUpgrade", (args) => upgraded(args[0], args)],
-    ["onComplete", (args) => (ended(), args)],
-    ["onError", (args) => failed(args[0] as Error, isAborted, args)],
-    ["onRequestStart", began],
-    ["onResponseStart", (args) => (recordStatus(args[1]), args)],
-    ["onRequestUpgrade", (args) => upgraded(args[1], args)],
-    ["onResponseEnd", (args) => (ended(), args)],
-    ["onResponseError", (args) => failed(args[1] as Error, isAbortedBy(args[0]), args)],
+    };
+    return begin(legacy, () => next([observedAbort, ...rest]));
+  };
+  const onHeaders: Hook = ([code, headers, resume, ...rest], next) => {
+    recordStatus(code);
+    const observedResume = (): void => {
+      legacy.paused = false;
+      (resume as () => void)();
+    };
+    return next([code, headers, observedResume, ...rest]);
+  };
+  const onData: Hook = (args, next) => {
+    const result = next(args);
+    legacy.paused = result === false;
+    return result;
+  };
+  return new Map<unknown, Hook>([
+    ["onConnect", onConnect],
+    ["onHeaders", onHeaders],
+    ["onData", onData],
+    ["onUpgrade", (args, next) => (recordStatus(args[0]), ended(), next(args))],
+    ["onComplete", (args, next) => (ended(), next(args))],
+    ["onError", (args, next) => failed(args[0], legacy, () => next(args))],
+    ["onRequestStart", (args, next) => begin(args[0] as Flow, () => next(args))],
+    ["onResponseStart", (args, next) => (recordStatus(args[1]), next(args))],
+    ["onRequestUpgrade", (args, next) => (recordStatus(args[1]), ended(), next(args))],
+    ["onResponseEnd", (args, next) => (ended(), next(args))],
+    ["onResponseError", (args, next) => failed(args[1], args[0] as Flow, () => next(args))],
   ]);
 }
 
-function isAbortedBy(controller: unknown): boolean {
-  return (controller as { readonly aborted?: unknown } | null | undefined)?.aborted === true;
-}
+/** What the caller has done to a request, as undici's controller reports it. An early error has no controller. */
+type Flow = { readonly aborted?: boolean; readonly paused?: boolean } | null | undefined;

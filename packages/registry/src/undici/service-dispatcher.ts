@@ -10,7 +10,7 @@ import {
 } from "@quorate/core/internal";
 import * as undici from "undici";
 import { Dispatcher } from "undici";
-import type { CallOutcome } from "../balancing/ejection.ts";
+import { type CallOutcome, isTimeout } from "../balancing/ejection.ts";
 import { type ServiceSource, viewOptionNames } from "../discovery/discovery.ts";
 import type { Service } from "../discovery/service.ts";
 import type { ServiceInstance } from "../entry/service-instance.ts";
@@ -19,9 +19,10 @@ import { NoInstanceError } from "../errors.ts";
 import type { Handler, RequestEnd } from "./observed-handler.ts";
 import { observed } from "./observed-handler.ts";
 import { OriginPools, type PoolUse } from "./origin-pools.ts";
+import { ServerNames, survivesWrongName } from "./server-names.ts";
 import { type HostOptions, ServiceHosts } from "./service-hosts.ts";
 import { ViewHold } from "./service-views.ts";
-import { type RequestSignal, WaitingRequests } from "./waiting-requests.ts";
+import { isAbortOf, signalOf, WaitingRequests } from "./waiting-requests.ts";
 
 export interface DispatcherOptions extends HostOptions {
   /** Returns a request's routing key, for the `sticky()` strategy. Default: no key. */
@@ -69,6 +70,7 @@ export class ServiceDispatcher extends Dispatcher implements AsyncDisposable {
   readonly #logger: Logger;
   readonly #hosts: ServiceHosts;
   readonly #pools = new OriginPools();
+  readonly #serverNames = new ServerNames();
   readonly #waiting = new WaitingRequests();
   #isClosed = false;
 
@@ -99,12 +101,11 @@ export class ServiceDispatcher extends Dispatcher implements AsyncDisposable {
       this.#send({ service, hold, origin, request, handler, tried: new Set() });
     const service = this.#hosts.at(origin.hostname, hold);
     if (!isPromise(service)) return send(service);
-    const { signal } = request as { readonly signal?: RequestSignal | null };
     const reject = (error: Error, isAborted: boolean): void => {
       hold.release();
       failRequest(handler, error, isAborted);
     };
-    this.#waiting.add(service, { signal, send, reject });
+    this.#waiting.add(service, { signal: signalOf(request), send, reject });
     return true;
   }
 
@@ -112,9 +113,9 @@ export class ServiceDispatcher extends Dispatcher implements AsyncDisposable {
    * Adds interceptors, as on any undici dispatcher. Closing, destroying or disposing of the result does the same to
    * this dispatcher.
    */
-  override compose(interceptors: Interceptor[]): ComposedDispatcher;
-  override compose(...interceptors: Interceptor[]): ComposedDispatcher;
-  override compose(...interceptors: Interceptor[] | [Interceptor[]]): ComposedDispatcher {
+  override compose(interceptors: Interceptor[]): ComposedDispatcher & FetchDispatcher;
+  override compose(...interceptors: Interceptor[]): ComposedDispatcher & FetchDispatcher;
+  override compose(...interceptors: Interceptor[] | [Interceptor[]]): ComposedDispatcher & FetchDispatcher {
     return disposable(super.compose([...interceptors.flat(), adaptHandlers]));
   }
 
@@ -195,9 +196,10 @@ export class ServiceDispatcher extends Dispatcher implements AsyncDisposable {
       hold.release();
     };
     const watched = observed(handler, {
-      ended: (how) => end(this.#outcomeOf(how)),
+      ended: (how) => end(this.#outcomeOf(how, request)),
       failedEarly: (failure) => {
-        if (isOwnError(failure) || tried.size >= attempts || isStream(request.body)) return false;
+        if (isOwnError(failure) || isAbortOf(request, failure)) return false;
+        if (tried.size >= attempts || isStream(request.body)) return false;
         endAttempt("failure");
         this.#send({ ...routed, failure });
         return true;
@@ -207,7 +209,20 @@ export class ServiceDispatcher extends Dispatcher implements AsyncDisposable {
       const target = resolve(instance, { scheme: schemeFor(origin, instance) });
       const path = `${target.pathname.replace(/\/$/, "")}${request.path}`;
       pool = this.#acquire(target);
-      return adapted(pool.dispatcher, handler).dispatch({ ...request, origin: target.origin, path }, watched);
+      const sender = adapted(pool.dispatcher, handler);
+      const direct = { ...request, origin: target.origin, path };
+      const { servername } = request as { readonly servername?: string | null };
+      if (target.protocol !== "https:" || servername || !survivesWrongName(pool.dispatcher)) {
+        return sender.dispatch(direct, watched);
+      }
+      return this.#serverNames.dispatch({
+        instance,
+        name: origin.hostname,
+        request: direct,
+        handler: watched,
+        dispatch: sender.dispatch.bind(sender),
+        fail: (error) => failRequest(watched, error),
+      });
     } catch (error) {
       end(isOwnError(error as Error) ? "cancelled" : "failure");
       failRequest(handler, error as Error);
@@ -215,9 +230,13 @@ export class ServiceDispatcher extends Dispatcher implements AsyncDisposable {
     }
   }
 
-  #outcomeOf({ status, error, isCancelled }: RequestEnd): CallOutcome {
+  #outcomeOf({ status, error, isCancelled, wasWaiting }: RequestEnd, request: Dispatcher.DispatchOptions): CallOutcome {
     const { isFailure = isServerError } = this.#options;
+    // After the headers, undici's request() aborts without its signal's reason.
+    if (isCancelled && wasWaiting && (isTimeout(error) || isTimeout(signalOf(request)?.reason))) return "failure";
     if (isCancelled || (error !== undefined && isOwnError(error))) return "cancelled";
+    // undici 8 aborts a request that still waits for its connection, and no controller reports that.
+    if (isAbortOf(request, error) && !isTimeout(error)) return "cancelled";
     if (error !== undefined) return "failure";
     if (status === undefined) return "success";
     const hasFailed = guarded(
@@ -250,20 +269,27 @@ const adaptHandlers: Interceptor = (dispatch) => (request, handler) =>
 type Dispatching = Pick<Dispatcher, "dispatch">;
 type Interceptor = Parameters<Dispatcher["compose"]>[number];
 
+/**
+ * The type that the global `fetch` expects as its `dispatcher`. `@types/node` takes it from its own copy of undici's
+ * types, which differs from those of any other version of undici.
+ */
+export type FetchDispatcher = RequestInit extends { dispatcher?: infer Expected } ? NonNullable<Expected> : unknown;
+
 /** The result of `ServiceDispatcher.compose()`. */
 export interface ComposedDispatcher extends Dispatcher, AsyncDisposable {
-  compose(interceptors: Interceptor[]): ComposedDispatcher;
-  compose(...interceptors: Interceptor[]): ComposedDispatcher;
+  compose(interceptors: Interceptor[]): ComposedDispatcher & FetchDispatcher;
+  compose(...interceptors: Interceptor[]): ComposedDispatcher & FetchDispatcher;
 }
 
 /** undici 6 composes into a new object, which forwards only `close()` and `destroy()`. */
-function disposable(composed: Dispatcher): ComposedDispatcher {
-  if (Symbol.asyncDispose in composed) return composed as ComposedDispatcher;
+function disposable(composed: Dispatcher): ComposedDispatcher & FetchDispatcher {
+  if (Symbol.asyncDispose in composed) return composed as ComposedDispatcher & FetchDispatcher;
   const compose = composed.compose.bind(composed);
-  return Object.assign(composed, {
+  Object.assign(composed, {
     [Symbol.asyncDispose]: () => composed.close(),
     compose: (...interceptors: Interceptor[] | [Interceptor[]]) => disposable(compose(interceptors.flat())),
-  }) as ComposedDispatcher;
+  });
+  return composed as ComposedDispatcher & FetchDispatcher;
 }
 
 function isServerError(status: number): boolean {

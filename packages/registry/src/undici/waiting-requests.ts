@@ -1,14 +1,23 @@
 import { onAbort } from "@quorate/core/internal";
-import { errors } from "undici";
+import { type Dispatcher, errors } from "undici";
 
 /** undici accepts an `AbortSignal`, or an `EventEmitter` that emits `abort`. */
-export type RequestSignal = AbortSignal | AbortEmitter;
+type RequestSignal = AbortSignal | AbortEmitter;
 
 interface AbortEmitter {
   readonly aborted?: boolean;
   readonly reason?: unknown;
   on(event: "abort", listener: () => void): unknown;
   removeListener(event: "abort", listener: () => void): unknown;
+}
+
+export function signalOf(request: Dispatcher.DispatchOptions): RequestSignal | null | undefined {
+  return (request as { readonly signal?: RequestSignal | null }).signal;
+}
+
+/** Whether the error is the reason of the request's own signal. */
+export function isAbortOf(request: Dispatcher.DispatchOptions, error: Error | undefined): boolean {
+  return error !== undefined && error === signalOf(request)?.reason;
 }
 
 export interface WaitingRequest<T> {

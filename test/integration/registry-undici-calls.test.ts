@@ -1,0 +1,236 @@
+import { randomUUID } from "node:crypto";
+import { once } from "node:events";
+import { createServer, get, type RequestListener, type Server } from "node:http";
+import { createServer as createTlsServer, type ServerOptions } from "node:https";
+import type { AddressInfo } from "node:net";
+import { Readable } from "node:stream";
+import { text } from "node:stream/consumers";
+import { createSecureContext } from "node:tls";
+import { connect } from "@quorate/core";
+import { ServiceRegistry } from "@quorate/registry";
+import { createDispatcher, type DispatcherOptions } from "@quorate/registry/undici";
+import { Agent, request, fetch as undiciFetch } from "undici";
+import { beforeEach, describe, expect, inject, onTestFinished, test, vi } from "vitest";
+import { certificateFor } from "../support/certificates.ts";
+
+let registry: ServiceRegistry;
+let ejections: string[];
+
+beforeEach(async () => {
+  ejections = [];
+  const warn = (message: string): void => void (message.includes("ejecting") && ejections.push(message));
+  const logger = { debug() {}, info() {}, warn, error() {} };
+  const client = await connect(inject("zookeeper").members[0] as string, { logger });
+  registry = new ServiceRegistry(client, { basePath: `/registry-${randomUUID()}` });
+  return () => client.close();
+});
+
+async function listen(server: Server): Promise<number> {
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  onTestFinished(() => server.close().closeAllConnections());
+  return (server.address() as AddressInfo).port;
+}
+
+const ejection = { failures: 1, maxFraction: 1 };
+
+function dispatcherOf(options: DispatcherOptions = {}) {
+  const dispatcher = createDispatcher(registry, { ejection, ...options });
+  onTestFinished(async () => void (await Promise.all([dispatcher.destroy(), options.dispatcher?.destroy()])));
+  return dispatcher;
+}
+
+/** Resolves after the headers, with a function that reads the body. */
+type Call = (url: string, init: object) => Promise<() => Promise<string>>;
+const viaFetch =
+  (anyFetch: (url: string, init: object) => Promise<{ text(): Promise<string> }>): Call =>
+  async (url, init) => {
+    const response = await anyFetch(url, init);
+    return () => response.text();
+  };
+const viaRequest: Call = async (url, init) => {
+  const { body } = await request(url, init);
+  body.on("error", () => {});
+  return () => body.text();
+};
+const calls: [string, Call][] = [
+  ["the global fetch", viaFetch(fetch)],
+  ["undici's fetch", viaFetch(undiciFetch)],
+  ["request()", viaRequest],
+];
+
+/** The reason of a real `AbortSignal.timeout()`, so that a test decides when the timeout passes. */
+const expired = AbortSignal.timeout(0);
+await vi.waitUntil(() => expired.aborted, { interval: 1 });
+const timeout: unknown = expired.reason;
+
+async function serve(listener: RequestListener): Promise<void> {
+  await registry.register({ name: "orders", address: "127.0.0.1", port: await listen(createServer(listener)) });
+}
+
+describe.each(calls)("%s", (_name, call) => {
+  const url = "http://orders.service/";
+
+  describe.each([
+    ["directly", false],
+    ["through an interceptor", true],
+  ])("%s", (_how, isComposed) => {
+    const open = () => (isComposed ? dispatcherOf().compose((dispatch) => dispatch) : dispatcherOf());
+    const reasons = [
+      ["a timeout", 1, timeout],
+      ["another abort", 0, undefined],
+    ] as const;
+
+    test.for(reasons)("%s before the headers ejects %i instances", async ([, count, reason]) => {
+      const controller = new AbortController();
+      await serve(() => controller.abort(reason));
+      const signal = AbortSignal.any([controller.signal]);
+      await expect(call(url, { dispatcher: open(), signal })).rejects.toThrow();
+      expect(ejections).toHaveLength(count);
+    });
+
+    test.for(reasons)("%s during the body ejects %i instances", async ([, count, reason]) => {
+      const controller = new AbortController();
+      await serve((_, response) => void response.write("half"));
+      const read = await call(url, { dispatcher: open(), signal: controller.signal });
+      const reading = read();
+      controller.abort(reason);
+      await expect(reading).rejects.toThrow();
+      expect(ejections).toHaveLength(count);
+    });
+
+    test("a timeout during discovery, or another abort before the request is sent, ejects no instance", async () => {
+      await serve((_, response) => void response.end("ok"));
+      const dispatcher = open();
+      // The first request waits for discovery, and the second for a connection.
+      for (const reason of [timeout, new Error("cancelled")]) {
+        const controller = new AbortController();
+        const calling = call(url, { dispatcher, signal: controller.signal });
+        controller.abort(reason);
+        await expect(calling).rejects.toThrow();
+        expect(await (await call(url, { dispatcher }))()).toBe("ok");
+      }
+      await expect(call(url, { dispatcher, signal: expired })).rejects.toThrow();
+      expect(await (await call(url, { dispatcher }))()).toBe("ok");
+      expect(ejections).toEqual([]);
+    });
+  });
+});
+
+test("a timeout ejects no instance while the caller does not read the response", async () => {
+  await serve((_, response) => void response.write("more than the caller buffers"));
+  const controller = new AbortController();
+  const options = { dispatcher: dispatcherOf(), signal: controller.signal, highWaterMark: 1 };
+  const { body } = await request("http://orders.service/", options);
+  await vi.waitUntil(() => body.readableLength > 0);
+  controller.abort(timeout);
+  await expect(body.text()).rejects.toThrow();
+  expect(ejections).toEqual([]);
+});
+
+test("run() ejects an instance if node:http rejects with an AbortError that a timeout caused", async () => {
+  const controller = new AbortController();
+  await serve(() => controller.abort(timeout));
+  await using orders = await registry.discover("orders", { ejection });
+  const running = orders.run((instance) =>
+    once(get(orders.resolve(instance), { signal: controller.signal }), "response"),
+  );
+  await expect(running).rejects.toMatchObject({ name: "AbortError" });
+  expect(ejections).toHaveLength(1);
+});
+
+describe("TLS", async () => {
+  const [orders, stock, address, host] = await Promise.all([
+    certificateFor("orders.service"),
+    certificateFor("stock.service"),
+    certificateFor("127.0.0.1"),
+    certificateFor("localhost"),
+  ]);
+  const ca = [orders, stock, address, host].map(({ cert }) => cert);
+  const trusting = (options: { connections?: number; connect?: { servername: string } } = {}) =>
+    dispatcherOf({ dispatcher: new Agent({ ...options, connect: { ca, ...options.connect } }) });
+
+  /** Responds with the name that the client sent, and the request's body. */
+  async function serveTls(options: ServerOptions, { names = ["orders"], at = "127.0.0.1" } = {}) {
+    const server = createTlsServer(options, (incoming, response) => {
+      void text(incoming).then((body) => response.end(`${String(Reflect.get(incoming.socket, "servername"))}${body}`));
+    });
+    const sslPort = await listen(server);
+    for (const name of names) await registry.register({ name, address: at, sslPort });
+    return server;
+  }
+  const read = async (dispatcher: unknown, name = "orders", init = {}, call = viaRequest): Promise<string> =>
+    (await call(`https://${name}.service/`, { dispatcher, ...init }))();
+
+  test.for(calls)("%s sends the URL's name and accepts a certificate for it", async ([, call]) => {
+    await serveTls(orders);
+    expect(await read(trusting(), "orders", {}, call)).toBe("orders.service");
+  });
+
+  test.for(calls)("%s accepts a certificate for the IP address, and sends the body once", async ([, call]) => {
+    await serveTls(address);
+    expect(await read(trusting(), "orders", { method: "POST", body: " 1" }, call)).toBe("false 1");
+    expect(ejections).toEqual([]);
+  });
+
+  test("accepts a certificate for the registered host, also with a stream as the body", async () => {
+    await serveTls(host, { at: "localhost" });
+    const body = Readable.from([" 1", " 2"], { objectMode: false });
+    expect(await read(trusting(), "orders", { method: "POST", body })).toBe("localhost 1 2");
+  });
+
+  test("accepts a server that rejects the URL's name during the handshake", async () => {
+    await serveTls({ ...address, SNICallback: (_, done) => done(new Error("unknown name")) });
+    expect(await read(trusting({ connections: 1 }))).toBe("false");
+  });
+
+  test("accepts a certificate for the IP address through an Agent with one connection", async () => {
+    await serveTls(address);
+    const dispatcher = trusting({ connections: 1 });
+    expect([await read(dispatcher), await read(dispatcher)]).toEqual(["false", "false"]);
+  });
+
+  test("accepts a certificate for the servername of the caller's Agent", async () => {
+    await serveTls(stock);
+    expect(await read(trusting({ connect: { servername: "stock.service" } }))).toBe("stock.service");
+  });
+
+  test("reuses the connection to an instance with a certificate for its address, until the certificate changes", async () => {
+    const server = await serveTls(address);
+    let connections = 0;
+    server.on("connection", () => void connections++);
+    const dispatcher = trusting({ connections: 2 });
+    for (let i = 0; i < 6; i++) await read(dispatcher);
+    // One failed handshake, and the pool's two connections.
+    expect(connections).toBeLessThanOrEqual(3);
+    await Promise.all([0, 1].map(() => read(dispatcher, "orders", { reset: true })));
+    server.setSecureContext(orders);
+    expect(await read(dispatcher)).toBe("orders.service");
+  });
+
+  test("sends each service's name if two services share an address", async () => {
+    const SNICallback: ServerOptions["SNICallback"] = (name, done) =>
+      done(null, createSecureContext(name === "stock.service" ? stock : orders));
+    await serveTls({ SNICallback }, { names: ["orders", "stock"] });
+    const dispatcher = trusting();
+    const names = ["orders", "stock", "orders", "stock"];
+    const expected = names.map((name) => `${name}.service`);
+    expect(await Promise.all(names.map((name) => read(dispatcher, name)))).toEqual(expected);
+    for (const name of names) expect(await read(dispatcher, name)).toBe(`${name}.service`);
+  });
+
+  test("rejects the certificate of another service, even if a connection to that service is open", async () => {
+    await serveTls(stock, { names: ["orders", "stock"] });
+    const dispatcher = trusting();
+    await read(dispatcher, "stock");
+    await expect(read(dispatcher)).rejects.toMatchObject({
+      code: "ERR_TLS_CERT_ALTNAME_INVALID",
+      host: "orders.service",
+    });
+    expect(ejections).toHaveLength(1);
+  });
+
+  test("rejects a certificate for the URL's name from an unknown authority", async () => {
+    await serveTls(orders);
+    await expect(read(dispatcherOf())).rejects.toMatchObject({ code: "DEPTH_ZERO_SELF_SIGNED_CERT" });
+  });
+});
