@@ -69,7 +69,15 @@ export { type AbsenceReason, type KeepMode, keepOptions, type NodeState } from "
 export { type SuspendedPolicy, suspendedPolicy } from "./recipe/lease/lease.ts";
 export { LeaseLoss } from "./recipe/lease/lease-loss.ts";
 export { NodeLease, type NodeLeaseOptions } from "./recipe/lease/node-lease.ts";
+export {
+  acquireWithin,
+  detachRunTimeout,
+  inheritRunTimeout,
+  runWithTimeout,
+  untilGraceEnds,
+} from "./recipe/lease/timed-run.ts";
 export { backOff, retryIdempotent, transientRetryDelayMs } from "./recipe/retry.ts";
+export { RunTimeout, resolveRunTimeoutMs, settledSignal } from "./recipe/run-timeout.ts";
 export { ServerClock } from "./recipe/server-clock.ts";
 export { confirmSession, readOnOneConnection, seenZxid, znodeExists } from "./recipe/session-reads.ts";
 export {

@@ -1,6 +1,6 @@
 export { contenderOf, type LockContender, revokeMessage } from "./contender.ts";
 export * from "./deprecated.ts";
-export type { Lock, LockOptions } from "./lock.ts";
+export type { Lock, LockOptions, LockRunOptions } from "./lock.ts";
 export { type MultiLease, MultiLock } from "./multi-lock.ts";
 export type { AcquireOptions, ExclusiveLockOptions, MutexOptions } from "./mutex/options.ts";
 export { revokeContender } from "./mutex/revocation.ts";

@@ -12,11 +12,15 @@ import {
   checkObject,
   cleanupTimeoutMs,
   defineOptions,
+  isPlainObject,
   type LeasedResource,
   type OptionNames,
+  resolveRunTimeoutMs,
+  runWithTimeout,
   suspendedPolicy,
   timers,
   traced,
+  untilGraceEnds,
   validatePath,
   type WaitTrace,
   waitChannel,
@@ -35,6 +39,17 @@ export interface LockOptions {
 }
 
 export const lockOptions: OptionNames<LockOptions> = defineOptions({ onSuspended: true, id: true });
+
+/** The options that `run()` accepts in addition to those of `acquire()`. */
+export interface LockRunOptions {
+  /**
+   * How long the callback may run, in milliseconds. Then `lease.signal` aborts, `run()` rejects with a TimeoutError
+   * whose `op` is `"run"`, and `assertHeld()` and fenced transactions fail with LeaseLostError. The lock is released
+   * when the callback settles, or after one more session timeout. It also covers the callback's reentrant acquisitions.
+   * Default: no timeout.
+   */
+  readonly runTimeoutMs?: number | undefined;
+}
 
 /** The methods that all locks share. Applications subclass the locks, so the protected members are public API. */
 export abstract class Lock<Options extends CallOptions = CallOptions, Held extends Lease = Lease> {
@@ -100,14 +115,29 @@ export abstract class Lock<Options extends CallOptions = CallOptions, Held exten
    * Acquires the lock, runs `callback`, and releases the lock after the callback has settled. If the lock is lost,
    * `lease.signal` aborts.
    *
-   * @param options `timeoutMs` and `signal` apply to the wait for the lock, not to the callback
-   * @throws the callback's error; LeaseLostError if the lock was lost before the callback settled; the errors of
-   *   `acquire()`
+   * @param options `timeoutMs` and `signal` apply to the wait for the lock, and `runTimeoutMs` to the callback
+   * @throws the callback's error; LeaseLostError if the lock was lost before the callback settled; TimeoutError after
+   *   `runTimeoutMs`; the errors of `acquire()`
    */
-  async run<T>(callback: (lease: Held) => Promise<T> | T, options: Options = {} as Options): Promise<T> {
+  run<T>(callback: (lease: Held) => Promise<T> | T, options: Options & LockRunOptions = {} as Options): Promise<T> {
+    if (options?.runTimeoutMs === undefined) return this.#run(callback, options);
+    return new Promise((resolve, reject) => {
+      const { client, path } = this;
+      const runTimeoutMs = resolveRunTimeoutMs(options.runTimeoutMs, { op: "run", path });
+      const timed = (lease: Held): Promise<T> | T =>
+        runTimeoutMs === undefined
+          ? callback(lease)
+          : runWithTimeout(lease, callback, { runTimeoutMs, path, client, logger: client.logger, onTimeout: reject });
+      // A copy of a class instance would lose its getters, and `acquire()` ignores its other fields.
+      const waitOptions = isPlainObject(options) ? { ...options, runTimeoutMs: undefined } : options;
+      this.#run(timed, waitOptions).then(resolve, reject);
+    });
+  }
+
+  async #run<T>(callback: (lease: Held) => Promise<T> | T, options: Options): Promise<T> {
     const lease = await this.acquire(options);
     try {
-      const result = await callback(lease);
+      const result = await untilGraceEnds(lease, callback(lease));
       lease.assertHeld();
       return result;
     } finally {

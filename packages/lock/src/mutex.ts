@@ -9,7 +9,7 @@ import {
   withDeadline,
 } from "@quorate/core/recipe";
 import { contenderData, type LockContender, readContenders, readFirstContender } from "./contender.ts";
-import { Lock } from "./lock.ts";
+import { Lock, type LockRunOptions } from "./lock.ts";
 import { handOffAcquirer } from "./mutex/hand-offs.ts";
 import type { Acquirer, Attempt } from "./mutex/layers.ts";
 import { withLockDelay } from "./mutex/lock-delay.ts";
@@ -63,15 +63,18 @@ export class Mutex extends Lock<AcquireOptions> {
    * Acquires the lock, runs `callback`, and releases the lock after the callback has settled. If the lock is lost,
    * `lease.signal` aborts. With `reentrant`, the callback owns this mutex until it settles.
    *
-   * @param options `timeoutMs` and `signal` apply to the wait for the lock, not to the callback
-   * @throws the callback's error; LeaseLostError if the lock was lost before the callback settled; the errors of
-   *   `acquire()`
+   * @param options `timeoutMs` and `signal` apply to the wait for the lock, and `runTimeoutMs` to the callback
+   * @throws the callback's error; LeaseLostError if the lock was lost before the callback settled; TimeoutError after
+   *   `runTimeoutMs`; the errors of `acquire()`
    */
-  override run<T>(callback: (lease: Lease) => Promise<T> | T, options: AcquireOptions = {}): Promise<T> {
+  override run<T>(
+    callback: (lease: Lease) => Promise<T> | T,
+    options: AcquireOptions & LockRunOptions = {},
+  ): Promise<T> {
     const owners = this.#owners;
     if (owners === undefined) return super.run(callback, options);
     const owner = owners.ownerOf(options) ?? Symbol(`holder of ${this.path}`);
-    return super.run((lease) => owners.run(owner, () => callback(lease)), withOwner(options, owner));
+    return super.run((lease) => owners.run(owner, lease, callback), withOwner(options, owner));
   }
 
   /** Returns the holder according to the connected server, or undefined if the lock is free. */

@@ -1,11 +1,14 @@
 import { AsyncLocalStorage } from "node:async_hooks";
-import { isPromise } from "@quorate/core/internal";
+import type { Lease } from "@quorate/core";
+import { acquireWithin, isPromise } from "@quorate/core/internal";
 import { type CallOptions } from "@quorate/core/recipe";
+import type { LockRunOptions } from "./lock.ts";
 
 /** A `run()` call whose callback owns one lock. */
 interface Run {
   readonly scope: OwnerScope;
   readonly owner: unknown;
+  readonly lease: Lease;
   /**
    * False after the callback has settled. Timers and promises that it started may keep the asynchronous context alive
    * longer.
@@ -35,13 +38,23 @@ export class OwnerScope {
     );
   }
 
+  /**
+   * Calls `acquire`. Inside a `run()` of the same owner, the lease inherits that call's `runTimeoutMs`.
+   *
+   * @throws LeaseLostError if that timeout has passed
+   */
+  acquire<Held extends Lease | undefined>(owner: unknown, acquire: () => Promise<Held>): Promise<Held> {
+    const isEnclosing = (run: Run): boolean => run.scope === this && run.isActive && Object.is(run.owner, owner);
+    return acquireWithin(contexts.getStore()?.runs.findLast(isEnclosing)?.lease, acquire);
+  }
+
   /** Runs `callback` as an owner of this lock only, and only until it settles. */
-  async run<T>(owner: unknown, callback: () => Promise<T> | T): Promise<T> {
+  async run<Held extends Lease, T>(owner: unknown, lease: Held, callback: (lease: Held) => Promise<T> | T): Promise<T> {
     const outer = contexts.getStore();
-    const run: Run = { scope: this, owner, isActive: true };
+    const run: Run = { scope: this, owner, lease, isActive: true };
     const others = outer?.runs.filter(({ isActive }) => isActive) ?? [];
     try {
-      const result = contexts.run({ owner: outer?.owner, runs: [...others, run] }, callback);
+      const result = contexts.run({ owner: outer?.owner, runs: [...others, run] }, callback, lease);
       return isPromise(result) ? await result : result;
     } finally {
       run.isActive = false;
@@ -62,9 +75,10 @@ export function runAsOwner<T>(owner: unknown, callback: () => T): T {
 }
 
 /**
- * Copies the options with another owner. `signal` and `timeoutMs` are read by name because they may be inherited, as in
- * an AbortController.
+ * Copies the options with another owner. The signal and the timeouts are read by name because they may be inherited, as
+ * in an AbortController.
  */
-export function withOwner<Options extends CallOptions>(options: Options, owner: unknown): Options {
-  return { ...options, signal: options.signal, timeoutMs: options.timeoutMs, owner };
+export function withOwner<Options extends CallOptions & LockRunOptions>(options: Options, owner: unknown): Options {
+  const { signal, timeoutMs, runTimeoutMs } = options;
+  return { ...options, signal, timeoutMs, runTimeoutMs, owner };
 }

@@ -24,7 +24,7 @@ import {
   type WaitQueue,
 } from "@quorate/core/recipe";
 import { contenderData, type LockContender, readContenders } from "./contender.ts";
-import { Lock, type LockOptions, lockOptions } from "./lock.ts";
+import { Lock, type LockOptions, type LockRunOptions, lockOptions } from "./lock.ts";
 import { OwnerScope, withOwner } from "./owner.ts";
 
 /** A process that holds a read-write lock or waits for it. */
@@ -134,9 +134,12 @@ export abstract class ModeLock<Held extends Lease = Lease> extends Lock<ReadWrit
   }
 
   /** Like `Lock.run()`. The callback owns this read-write lock until it settles. */
-  override run<T>(callback: (lease: Held) => Promise<T> | T, options: ReadWriteAcquireOptions = {}): Promise<T> {
+  override run<T>(
+    callback: (lease: Held) => Promise<T> | T,
+    options: ReadWriteAcquireOptions & LockRunOptions = {},
+  ): Promise<T> {
     const owner = this.owners.ownerOf(options) ?? Symbol(`holder of ${this.path}`);
-    return super.run((lease) => this.owners.run(owner, () => callback(lease)), withOwner(options, owner));
+    return super.run((lease) => this.owners.run(owner, lease, callback), withOwner(options, owner));
   }
 
   /** Creates a nested hold in this mode, directly after a hold of the same owner in either mode. */
@@ -151,15 +154,19 @@ export abstract class ModeLock<Held extends Lease = Lease> extends Lock<ReadWrit
 
   protected override take(options: ReadWriteAcquireOptions, signal: AbortSignal | undefined): Promise<Held> {
     const owner = this.owners.ownerOf(options);
-    return retryAcrossSessions(this.client, signal, (session) => this.hold(session, { owner, signal, waits: true }));
+    return this.owners.acquire(owner, () =>
+      retryAcrossSessions(this.client, signal, (session) => this.hold(session, { owner, signal, waits: true })),
+    );
   }
 
-  protected override async tryTake(
+  protected override tryTake(
     options: ReadWriteAcquireOptions,
     signal: AbortSignal | undefined,
   ): Promise<Held | undefined> {
     const owner = this.owners.ownerOf(options);
-    return this.hold(await this.client.whenConnected({ signal }), { owner, signal, waits: false });
+    return this.owners.acquire(owner, async () =>
+      this.hold(await this.client.whenConnected({ signal }), { owner, signal, waits: false }),
+    );
   }
 
   protected override get lines(): readonly WaitQueue[] {

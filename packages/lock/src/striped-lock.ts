@@ -8,6 +8,7 @@ import {
   joinPath,
   type OptionNames,
 } from "@quorate/core/internal";
+import type { LockRunOptions } from "./lock.ts";
 import { MultiLock } from "./multi-lock.ts";
 import { type AcquireOptions, type MutexOptions, mutexOptions } from "./mutex/options.ts";
 import { Mutex } from "./mutex.ts";
@@ -83,7 +84,11 @@ export class StripedLock {
   }
 
   /** Short for `of(key).run()`. */
-  run<T>(key: string, callback: (lease: Lease) => Promise<T> | T, options?: AcquireOptions): Promise<T> {
+  run<T>(
+    key: string,
+    callback: (lease: Lease) => Promise<T> | T,
+    options?: AcquireOptions & LockRunOptions,
+  ): Promise<T> {
     return this.of(key).run(callback, options);
   }
 

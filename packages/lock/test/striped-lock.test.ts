@@ -17,5 +17,7 @@ test("StripedLock emits one deprecation warning and still excludes other clients
   expect(await theirs?.tryAcquire("ann")).toBeUndefined();
   await lease?.release();
   await (await theirs?.tryAcquire("ann"))?.release();
+  const hanging = theirs?.run("ann", () => new Promise(() => {}), { runTimeoutMs: 1 });
+  await expect(hanging).rejects.toMatchObject({ code: "TIMEOUT", op: "run" });
   expect(warnings).toEqual(["QUORATE_STRIPED_LOCK"]);
 });

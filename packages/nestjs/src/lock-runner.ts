@@ -1,6 +1,15 @@
 import { AsyncLocalStorage } from "node:async_hooks";
-import { InvalidArgumentError, type Lease, type Logger } from "@quorate/core";
-import { clampDelay, onceAborted, timers, withCallerSignal } from "@quorate/core/internal";
+import { type Client, InvalidArgumentError, type Lease, type Logger } from "@quorate/core";
+import {
+  clampDelay,
+  detachRunTimeout,
+  inheritRunTimeout,
+  onceAborted,
+  runWithTimeout,
+  timers,
+  untilGraceEnds,
+  withCallerSignal,
+} from "@quorate/core/internal";
 import { type CallOptions, withDeadline } from "@quorate/core/recipe";
 import type { ExclusiveLockOptions } from "@quorate/lock";
 import { RunningCalls } from "./running-calls.ts";
@@ -20,6 +29,7 @@ export type LockFactory = (path: string, options: ExclusiveLockOptions) => Reent
 export interface LockedMethod {
   readonly name: string;
   readonly timeoutMs: number | undefined;
+  readonly runTimeoutMs: number | undefined;
   readonly reentrant: boolean | undefined;
   readonly lockOptions: ExclusiveLockOptions;
 }
@@ -67,6 +77,7 @@ export class LockRunner {
   readonly calls: RunningCalls = new RunningCalls();
   readonly #createLock: LockFactory;
   readonly #logger: Pick<Logger, "warn">;
+  readonly #client: Client | undefined;
   readonly #warned = new WeakSet<LockedMethod>();
   readonly #waiters = new Set<Waiter>();
   readonly #abandoned = new AbortController();
@@ -76,15 +87,23 @@ export class LockRunner {
   /** Set during `finish()`. */
   #graceMs: number | undefined;
 
-  constructor(createLock: LockFactory, logger: Pick<Logger, "warn">) {
+  /** @param client undefined if the locks need no server */
+  constructor(createLock: LockFactory, logger: Pick<Logger, "warn">, client?: Client) {
+    this.#client = client;
     this.#createLock = createLock;
     this.#logger = logger;
   }
 
   run(method: LockedMethod, path: string, call: () => Promise<unknown>): Promise<unknown> {
     const { name } = method;
-    return withCallerSignal({ signal: this.#abandoned.signal }, { op: name, path }, () =>
-      this.calls.track(name, this.#run(method, path, call)),
+    return withCallerSignal(
+      { signal: this.#abandoned.signal },
+      { op: name, path },
+      () =>
+        // After `runTimeoutMs`, the call rejects immediately, and shutdown still waits until the lock is released.
+        new Promise((resolve, reject) => {
+          this.calls.track(name, this.#run(method, path, call, reject)).then(resolve, reject);
+        }),
     );
   }
 
@@ -120,8 +139,13 @@ export class LockRunner {
     this.#abandoned.abort(shuttingDown());
   }
 
-  async #run(method: LockedMethod, path: string, call: () => Promise<unknown>): Promise<unknown> {
-    const { timeoutMs, reentrant, lockOptions } = method;
+  async #run(
+    method: LockedMethod,
+    path: string,
+    call: () => Promise<unknown>,
+    onTimeout: (error: unknown) => void,
+  ): Promise<unknown> {
+    const { timeoutMs, runTimeoutMs, reentrant, lockOptions } = method;
     const outer = holds.getStore()?.filter(({ isRunning }) => isRunning) ?? [];
     const enclosing =
       reentrant === false ? undefined : outer.findLast((hold) => hold.runner === this && hold.lock.path === path);
@@ -135,18 +159,40 @@ export class LockRunner {
       outer.some(({ runner }) => runner === this),
     );
     const wait = { timeoutMs, signal: waiter.controller.signal };
-    // A nested call enters the lock before it waits for its turn, so the lock stays held if its caller returns
-    // meanwhile.
-    const callback = async (lease: Lease): Promise<unknown> => {
-      if (turn !== undefined) await waitForTurn(turn, lease, path, wait);
-      this.#stopWaiting(waiter);
-      const hold: Hold = { runner: this, lock, lease, nested, isRunning: true };
+    let hold: Hold | undefined;
+    const invoke = async (lease: Lease): Promise<unknown> => {
+      hold = { runner: this, lock, lease, nested, isRunning: true };
       this.#holds.add(hold);
       try {
         return await holds.run([...outer, hold], call);
       } finally {
         hold.isRunning = false;
-        this.#holds.delete(hold);
+      }
+    };
+    // A nested call enters the lock before it waits for its turn, so the lock stays held if its caller returns
+    // meanwhile.
+    const callback = async (granted: Lease): Promise<unknown> => {
+      const lease = inheritRunTimeout(enclosing?.lease, granted);
+      try {
+        if (turn !== undefined) await waitForTurn(turn, lease, path, wait);
+        this.#stopWaiting(waiter);
+        // The lock's own `runTimeoutMs` would include the wait for the turn.
+        const running =
+          runTimeoutMs === undefined
+            ? invoke(lease)
+            : runWithTimeout(lease, invoke, {
+                runTimeoutMs,
+                path,
+                client: this.#client,
+                logger: this.#logger,
+                onTimeout,
+              });
+        const result = await untilGraceEnds(lease, running);
+        if (lease !== granted) lease.assertHeld();
+        return result;
+      } finally {
+        if (hold !== undefined) this.#holds.delete(hold);
+        detachRunTimeout(lease);
       }
     };
     try {

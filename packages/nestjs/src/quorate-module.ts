@@ -149,7 +149,11 @@ const providers: Provider[] = [
         ? localRunnerOf(modules)
         : attachToAll(
             modules,
-            new LockRunner((path, options) => new Mutex(client, path, { ...options, reentrant: true }), client.logger),
+            new LockRunner(
+              (path, options) => new Mutex(client, path, { ...options, reentrant: true }),
+              client.logger,
+              client,
+            ),
           ),
   },
   {

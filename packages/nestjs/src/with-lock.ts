@@ -1,18 +1,25 @@
 import { Inject } from "@nestjs/common";
 import type { ModulesContainer } from "@nestjs/core";
 import { InvalidArgumentError } from "@quorate/core";
-import { checkOptions, defineOptions, invalidArgument, type OptionNames, validatePath } from "@quorate/core/internal";
-import type { ExclusiveLockOptions } from "@quorate/lock";
+import {
+  checkOptions,
+  defineOptions,
+  invalidArgument,
+  type OptionNames,
+  resolveRunTimeoutMs,
+  validatePath,
+} from "@quorate/core/internal";
+import type { ExclusiveLockOptions, LockRunOptions } from "@quorate/lock";
 import { onEachInstance } from "./container.ts";
 import { localLocks } from "./local-locks.ts";
 import { type LockedMethod, LockRunner } from "./lock-runner.ts";
 import { eagerResult, instanceMethod, methodName } from "./method.ts";
 import { defaultLogger } from "./options.ts";
 
-export interface WithLockOptions extends ExclusiveLockOptions {
+export interface WithLockOptions extends ExclusiveLockOptions, LockRunOptions {
   /**
-   * Milliseconds that a call waits for the lock before it rejects with TimeoutError. It does not limit the method
-   * itself. Default: no timeout.
+   * Milliseconds that a call waits for the lock before it rejects with TimeoutError. `runTimeoutMs` limits the
+   * method itself. Default: no timeout.
    */
   readonly timeoutMs?: number | undefined;
   /**
@@ -29,6 +36,7 @@ export interface WithLockOptions extends ExclusiveLockOptions {
 
 const withLockOptions: OptionNames<WithLockOptions> = defineOptions({
   timeoutMs: true,
+  runTimeoutMs: true,
   reentrant: true,
   id: true,
   onSuspended: true,
@@ -68,13 +76,14 @@ export function WithLock(
 ): MethodDecorator {
   if (typeof path !== "function") validatePath(path, "WithLock");
   checkOptions(options, withLockOptions, { op: "WithLock" });
-  const { timeoutMs, reentrant, ...lockOptions } = options;
+  const { timeoutMs, runTimeoutMs: given, reentrant, ...lockOptions } = options;
+  const runTimeoutMs = resolveRunTimeoutMs(given, { op: "WithLock" });
   if (reentrant !== undefined && typeof reentrant !== "boolean")
     throw invalidArgument("reentrant", "a boolean", reentrant, { op: "WithLock" });
   return (target, key, descriptor: PropertyDescriptor) => {
     const method = instanceMethod("WithLock", target, key, descriptor);
     const name = methodName(target, key);
-    const definition: LockedMethod = { name, timeoutMs, reentrant, lockOptions };
+    const definition: LockedMethod = { name, timeoutMs, runTimeoutMs, reentrant, lockOptions };
     async function locked(this: { readonly [lockRunner]?: object } | undefined, ...args: never[]): Promise<unknown> {
       const injected = this?.[lockRunner];
       if (injected === undefined) {

@@ -7,7 +7,9 @@ import {
   nodeName,
   pause,
   RunningJob,
+  RunTimeout,
   ServerClock,
+  settledSignal,
   statAt,
   timers,
   unlessAborted,
@@ -25,7 +27,6 @@ import { controlPath, decodeControl, noControl, pausedSince, pendingTriggers } f
 import { ControlWatch } from "./control-watch.ts";
 import { maxAheadMs, nextStep, type ScheduleSettings } from "./next-step.ts";
 import { storedError } from "./run-details.ts";
-import { RunTimeout } from "./run-timeout.ts";
 import { type CallbackResult, invoke, isCancellation, type ScheduledRun } from "./scheduled-run.ts";
 import { marker, Seniority } from "./seniority.ts";
 import { timesOf } from "./spec.ts";
@@ -258,10 +259,9 @@ export class Participant {
   ): Promise<void> {
     const { client } = this.#job;
     const { error } = timeout;
-    const ended = new AbortController();
-    void running.then(() => ended.abort());
+    const ended = settledSignal(running);
     const graceMs = session.negotiatedTimeoutMs;
-    const stopping = pause(graceMs, ended.signal);
+    const stopping = pause(graceMs, ended);
     // If the lease was lost before the timeout, the next holder treats the run as interrupted.
     const isFailed = timeout.signal.reason === error;
     client.logger.error(`${this.#describe(run)} timed out`, { error });
@@ -269,9 +269,9 @@ export class Participant {
       if (isFailed) await this.#record(lease, run, "failed", { error: error?.message });
     } finally {
       // Without this wait, an error would release the lease while the callback is still running.
-      const wasRunning = !ended.signal.aborted;
+      const wasRunning = !ended.aborted;
       await stopping;
-      if (!ended.signal.aborted) {
+      if (!ended.aborted) {
         client.logger.error(
           `${this.#describe(run)} has ignored its signal for ${graceMs} ms; later runs may overlap it`,
         );

@@ -2,7 +2,6 @@ import { type Client, ClosedError } from "@quorate/core";
 import {
   checkClient,
   checkInteger,
-  checkNumber,
   checkOptions,
   defaultParticipantId,
   defineOptions,
@@ -10,6 +9,7 @@ import {
   invalidArgument,
   type OptionNames,
   requireCapability,
+  resolveRunTimeoutMs,
   signalOptionNames,
   validatePath,
 } from "@quorate/core/internal";
@@ -235,18 +235,13 @@ export class Schedule {
 
 const maxIdLength = 100;
 
-/** The longest delay of a timer. */
-const maxTimeoutMs = 2 ** 31 - 1;
-
 /** Infinity is the same as no limit. @throws InvalidArgumentError */
 function resolveLimits(
   options: ScheduleOptions,
   context: ErrorContext,
 ): Pick<ScheduleSettings, "runTimeoutMs" | "maxReruns"> {
-  const [runTimeoutMs, maxReruns] = [options.runTimeoutMs, options.maxReruns].map((limit) =>
-    limit === Number.POSITIVE_INFINITY ? undefined : limit,
-  );
-  if (runTimeoutMs !== undefined) checkNumber("runTimeoutMs", runTimeoutMs, { above: 0, max: maxTimeoutMs }, context);
+  const runTimeoutMs = resolveRunTimeoutMs(options.runTimeoutMs, context);
+  const maxReruns = options.maxReruns === Number.POSITIVE_INFINITY ? undefined : options.maxReruns;
   if (maxReruns !== undefined) checkInteger("maxReruns", maxReruns, { min: 0 }, context);
   if (options.onInterrupted === "skip" && (maxReruns ?? 0) > 0) {
     throw invalidArgument("maxReruns", '0 or omitted if onInterrupted is "skip"', maxReruns, context);

@@ -1,6 +1,5 @@
 import type { Lease } from "@quorate/core";
-import { type NodeLease, onAbort, timers } from "@quorate/core/internal";
-import type { RunTimeout } from "./run-timeout.ts";
+import { type NodeLease, onAbort, type RunTimeout, timers } from "@quorate/core/internal";
 
 /** One run of a scheduled job, with the lease that entitles this process to execute it. */
 export interface ScheduledRun

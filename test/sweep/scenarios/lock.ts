@@ -1,4 +1,5 @@
-import type { Client } from "@quorate/core";
+import { once } from "node:events";
+import type { Client, Lease, QuorateError } from "@quorate/core";
 import {
   type Lock,
   type LockContender,
@@ -24,6 +25,32 @@ function uncontended(name: string, create: (client: Client) => Lock): Scenario {
         // The contender of an ended session may still be in the way.
         if (lease !== undefined) await releases(lease);
         await waits((call) => lock.run(() => {}, call));
+      };
+    },
+  };
+}
+
+/** A callback that outlasts `runTimeoutMs`. The other client must get the lock afterwards. */
+function timedOut(name: string, create: (client: Client) => Lock, hangs: boolean): Scenario {
+  return {
+    name: `runTimeoutMs of ${name}`,
+    start({ client, other, waits, until }) {
+      const lock = create(client);
+      const callback = ({ signal }: Lease): Promise<unknown> =>
+        hangs ? new Promise(() => {}) : once(signal, "abort").then(() => signal.throwIfAborted());
+      return async () => {
+        await waits((call) =>
+          lock.run(callback, { ...call, runTimeoutMs: 200 }).then(
+            () => expect.unreachable("run() resolves"),
+            (error: QuorateError) => {
+              if (error.code !== "TIMEOUT" || error.op !== "run") throw error;
+            },
+          ),
+        );
+        await until(async () => {
+          await using lease = await create(other).tryAcquire();
+          return lease !== undefined;
+        });
       };
     },
   };
@@ -186,6 +213,8 @@ export const lockScenarios: readonly Scenario[] = [
       };
     },
   },
+  timedOut("a Mutex whose callback hangs", (client) => new Mutex(client, "/lock"), true),
+  timedOut("a MultiLock whose callback stops", (client) => new MultiLock(client, ["/a", "/b"]), false),
   uncontended("Semaphore", (client) => new Semaphore(client, "/permits", { limit: 1 })),
   uncontended("MultiLock", (client) => new MultiLock(client, ["/a", "/b"])),
   {

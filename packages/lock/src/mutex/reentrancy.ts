@@ -10,7 +10,7 @@ export function withReentrancy(inner: Acquirer, owners: OwnerScope): Acquirer {
   return (options, signal, waits) => {
     const owner = owners.ownerOf(options);
     const acquire = (): Promise<Lease | undefined> => inner(options, signal, waits);
-    return owner === undefined ? acquire() : holds.enter(owner, signal, waits, acquire);
+    return owner === undefined ? acquire() : owners.acquire(owner, () => holds.enter(owner, signal, waits, acquire));
   };
 }
 

@@ -6,6 +6,7 @@ import {
   onceAborted,
   pause,
   RunningJob,
+  settledSignal,
   timers,
   transientBackoffMs,
 } from "@quorate/core/internal";
@@ -160,19 +161,18 @@ export class Worker<Value> {
    * callback cleans up, and keeping it forever would let one hung callback stop the loop.
    */
   async #awaitOrAbandon(item: QueueItem<Value>, running: Promise<unknown>): Promise<void> {
-    const settled = new AbortController();
-    void running.then(() => settled.abort());
-    await pause(graceMs, settled.signal);
+    const settled = settledSignal(running);
+    await pause(graceMs, settled);
     const limit = Math.max(maxAbandoned, this.#settings.concurrency);
-    const mustWait = (): boolean => this.#abandoned >= limit && !settled.signal.aborted && !this.#isStopped;
+    const mustWait = (): boolean => this.#abandoned >= limit && !settled.aborted && !this.#isStopped;
     if (mustWait()) {
       const { client, layout } = this.#parts;
       client.logger.error(
         `queue ${layout.root}: ${limit} callbacks ignore their timeout, so item ${item.id} keeps its slot`,
       );
     }
-    while (mustWait()) await pause(graceMs, settled.signal, this.#stop.signal);
-    if (settled.signal.aborted) return;
+    while (mustWait()) await pause(graceMs, settled, this.#stop.signal);
+    if (settled.aborted) return;
     this.#warn(`abandoning the callback of item ${item.id}, which ignores item.signal`);
     this.#abandoned++;
     void running.then(() => this.#abandoned--);

@@ -14,7 +14,7 @@ export interface Lease extends AsyncDisposable {
   /**
    * Aborts with a LeaseLostError when another client may have become the holder: the session ended, the local deadline
    * passed, another client deleted the holder's znode, or the connection was lost with `onSuspended: "abort"`.
-   * `release()` does not abort it.
+   * After the `runTimeoutMs` of a lock, it aborts with a TimeoutError. `release()` does not abort it.
    */
   readonly signal: AbortSignal;
   /**
