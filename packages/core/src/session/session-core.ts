@@ -69,7 +69,10 @@ export class SessionCore implements Route, SessionLink {
   #hasConnection = false;
   /** Set from when a caller finds the deadline passed until the session has ended or the deadline has moved. */
   #pendingCheck: Promise<void> | undefined;
-  /** The wall clock and the last acknowledgement when `canSend` last computed the deadline. */
+  /** The last computed deadline, on the monotonic clock and on the wall clock, which also advances during sleep. */
+  #safeUntil = 0;
+  #safeUntilWallMs = 0;
+  /** The wall clock and the last acknowledgement when `canSend` last checked the deadline. */
   #checkedAtWallMs = Number.NaN;
   #checkedAcknowledgement: number | undefined;
   #timer: ReturnType<typeof setTimeout> | undefined;
@@ -138,8 +141,8 @@ export class SessionCore implements Route, SessionLink {
   }
 
   /**
-   * `connected` for the path of a request, where a burst computes the deadline once a millisecond. The wall clock is
-   * cheap to read, and advances both while the process is stopped and while the machine sleeps.
+   * `connected` for the path of a request, where a burst reads only the wall clock within one millisecond. That
+   * clock advances both while the process is stopped and while the machine sleeps.
    */
   get canSend(): boolean {
     if (!this.#hasConnection || this.#pendingCheck !== undefined) return false;
@@ -167,9 +170,10 @@ export class SessionCore implements Route, SessionLink {
 
   #checkIfOverdue(): Promise<void> | undefined {
     if (this.#ended !== undefined || this.#info === undefined) return undefined;
-    if (this.#pendingCheck === undefined && this.#timeLeftMs() <= 0) {
-      this.#pendingCheck = inBackground(() => this.#checkDeadlineAfterIo());
-    }
+    if (this.#pendingCheck !== undefined) return this.#pendingCheck;
+    // Responses only extend the deadline, so the last result holds until a clock reaches it.
+    if (timers.performance.now() < this.#safeUntil && wallClockMs() < this.#safeUntilWallMs) return undefined;
+    if (this.#refreshTimeLeftMs() <= 0) this.#pendingCheck = inBackground(() => this.#checkDeadlineAfterIo());
     return this.#pendingCheck;
   }
 
@@ -347,6 +351,8 @@ export class SessionCore implements Route, SessionLink {
     this.#info = info;
     this.capabilities = sharedCapabilities(this.driverInfo);
     this.#hasConnection = true;
+    // This server may have granted a shorter timeout.
+    this.#safeUntil = Number.NEGATIVE_INFINITY;
     this.#gate.open();
     this.containers.connected(info.readOnly ? undefined : this.#sweeperLink());
     this.#hooks.connected(info);
@@ -380,6 +386,14 @@ export class SessionCore implements Route, SessionLink {
     return (this.#hasConnection ? now : this.#disconnectedAt) + this.#info.negotiatedTimeoutMs - now;
   }
 
+  #refreshTimeLeftMs(): number {
+    const [now, wallMs] = [timers.performance.now(), wallClockMs()];
+    const leftMs = this.#timeLeftMs();
+    this.#safeUntil = now + leftMs;
+    this.#safeUntilWallMs = wallMs + Math.floor(leftMs);
+    return leftMs;
+  }
+
   /**
    * Polls the deadline, which every response extends. A single timer for the deadline is not enough: timers stop while
    * the machine sleeps, so it would fire late.
@@ -396,7 +410,7 @@ export class SessionCore implements Route, SessionLink {
   }
 
   readonly #poll = (): void => {
-    const leftMs = this.#timeLeftMs();
+    const leftMs = this.#refreshTimeLeftMs();
     if (leftMs > 0) this.#schedulePoll(leftMs);
     // After a blocked event loop, the socket may hold unread responses that extend the deadline.
     else timers.setImmediate(() => this.#checkDeadline());
