@@ -64,7 +64,8 @@ export class ReadWriteSearch {
     const { resolver } = this.#options;
     const fallBack = (): void => {
       if (resolver.lastResult(server.host) !== "missing") this.#list.addCached(server, resolver.cached(server.host));
-      this.#backOff();
+      this.#cancel();
+      this.#probeNext();
     };
     const stop = resolver.lookUp(server.host, {
       found: (addresses) => {

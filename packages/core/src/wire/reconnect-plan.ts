@@ -38,19 +38,20 @@ export interface Burst {
   /** The `performance.now()` at which it starts and ends. */
   readonly from: number;
   readonly until: number;
-  /** The time for each attempt. */
-  readonly turnMs: number;
+  /** The time for the first attempt. */
+  readonly firstTurnMs: number;
 }
 
 /**
  * A burst is a last resort, because it drops a slow server as if it were silent. It starts when only the time for a
- * failover remains, and leaves more than half of that time to its last attempt. Its seven attempts all reach the one
- * silent server of three in 0.05% of reconnects.
+ * failover remains, and leaves about half of that time to its last attempt. Its seven attempts all reach the one
+ * silent server of three in 0.05% of reconnects. Each lasts longer than the one before, so that a server that is far
+ * away, or busy with the other clients of the silent one, still gets several chances.
  */
 export function burstOf(now: number, remainingMs: number): Burst {
   const lastMs = Math.min(remainingMs, failoverMs);
   const from = now + remainingMs - lastMs;
-  return { from, until: from + lastMs * 0.45, turnMs: lastMs / 20 };
+  return { from, until: from + lastMs * 0.4, firstTurnMs: lastMs / 80 };
 }
 
 /** The facts about the current attempts that the next step depends on. */
@@ -93,10 +94,11 @@ export class ReconnectPlan {
     return this.#pace;
   }
 
-  /** The time for each attempt if a burst is under way, and otherwise Infinity. */
-  burstTurnMs(now: number): number {
+  /** The time for an attempt that started at `since` if a burst limits it, and otherwise Infinity. */
+  burstTurnMs(now: number, since: number = now): number {
     const burst = this.#burst;
-    return burst !== undefined && now >= burst.from && now < burst.until ? burst.turnMs : Number.POSITIVE_INFINITY;
+    if (burst === undefined || now < burst.from || since >= burst.until) return Number.POSITIVE_INFINITY;
+    return burst.firstTurnMs + 0.5 * Math.max(0, since - burst.from);
   }
 
   /** Starts a reconnect. The session timeout limits the backoff between rounds. */

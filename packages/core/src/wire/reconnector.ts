@@ -162,10 +162,12 @@ export class Reconnector {
   }
 
   #status(now: number): AttemptStatus {
-    const duplicateAfterMs = Math.min(this.#plan.pace.duplicateAfterMs, this.#plan.burstTurnMs(now));
+    const { duplicateAfterMs } = this.#plan.pace;
     // One open stream per address is enough. More would only add to the load of a slow server.
     const isEnough = ({ stage, startedAt }: Attempt): boolean =>
-      stage === "resolving" || stage === "ready" || now - startedAt < duplicateAfterMs;
+      stage === "resolving" ||
+      stage === "ready" ||
+      now - startedAt < Math.min(duplicateAfterMs, this.#plan.burstTurnMs(now, startedAt));
     return {
       isReady: this.#ready !== undefined,
       isBusy: this.#attempts.size > 0,
@@ -185,9 +187,9 @@ export class Reconnector {
    * A server with high latency gets a longer turn. Turns double after each round in which no server responded, since
    * the servers are then probably slow rather than dead.
    */
-  #turnMs({ latencyMs, stage }: Attempt, now: number): number {
-    const burstTurnMs = this.#plan.burstTurnMs(now);
-    if (stage === "requested" && Number.isFinite(burstTurnMs)) return Math.max(burstTurnMs, 3 * latencyMs);
+  #turnMs({ latencyMs, stage, since }: Attempt, now: number): number {
+    const burstTurnMs = this.#plan.burstTurnMs(now, since);
+    if (stage === "requested" && Number.isFinite(burstTurnMs)) return Math.max(burstTurnMs, 2 * latencyMs);
     const rounds = Math.floor(this.#unresponsive / Math.max(1, this.servers.length));
     return Math.max(this.#plan.pace.turnMs, 3 * latencyMs) * 2 ** Math.min(rounds, 10);
   }

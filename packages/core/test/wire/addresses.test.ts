@@ -89,6 +89,16 @@ describe("after another ensemble has taken over the address of zk0", () => {
     expect(theirs.sessions.passwords.size).toBe(0);
   });
 
+  it("probes cached addresses for a read-write server without a backoff for each failed lookup", async () => {
+    const { ours, openSession, theirs } = await setUp();
+    theirs.reachable = "refuse";
+    for (const { host } of servers) network.names.set(host, failures["fails to resolve"]);
+    ours[1].readOnly = true;
+    const { events } = openSession({ readOnly: true });
+    await advance(1_500);
+    expect(events.all("connected").map(({ readOnly }) => readOnly)).toEqual([true, false]);
+  });
+
   it("believes an expiry that most cached addresses report", async () => {
     const { ours, opened } = await setUp();
     for (const { host } of servers) network.names.set(host, failures["fails to resolve"]);
@@ -120,6 +130,17 @@ describe("behind one address", () => {
     const { opened, untilDeadlineMs } = await silence(kind, () => ++connections <= 6);
     await advance(untilDeadlineMs - 100);
     expect([outcomeOf(opened), connections]).toEqual([["connected", "connected"], 7]);
+  });
+
+  it("reaches a server that needs 150 ms for the handshake, before the last attempts reach a silent one", async () => {
+    let connections = 0;
+    const { server, opened, untilDeadlineMs } = await silence("proxy", () => ++connections > 6);
+    server.onHandshake = ({ connection }) => {
+      setTimeout(() => connection.openSession(), 150);
+      return true;
+    };
+    await advance(untilDeadlineMs - 100);
+    expect(outcomeOf(opened)).toEqual(["connected", "connected"]);
   });
 
   it("still waits for a server that needs 900 ms for the handshake", async () => {
