@@ -1,4 +1,5 @@
 import { isDeepStrictEqual, types } from "node:util";
+import { isPlainObject } from "@quorate/core/internal";
 import { isShared } from "./values.ts";
 
 /** The class instances in a value, which `copyOf()` shares with the copy. The order of keys does not matter. */
@@ -33,6 +34,21 @@ export function isEqual(a: unknown, b: unknown, opaque: "equal" | "different"): 
   });
 }
 
+/**
+ * The value with the instances of its twin, a second decoding of the same data. Where the two differ, as they do in a
+ * default that the schema generates, the value's own part stays.
+ */
+export function withInstancesOf(value: unknown, twin: unknown, around: readonly object[] = []): unknown {
+  if (typeof value !== "object" || value === null || around.includes(value)) return value;
+  if (isEqual(value, twin, "equal")) return twin;
+  if (isShared(value)) return value;
+  const part = (item: unknown, key: string | number): unknown =>
+    withInstancesOf(item, Reflect.get(Object(twin) as object, key), [...around, value]);
+  if (Array.isArray(value)) return value.map(part);
+  if (!isPlainObject(value)) return value;
+  return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, part(item, key)]));
+}
+
 /** The results of an instance's getters, `toJSON()` and `toString()`; empty if it has none, and no public field. */
 function revealedState(instance: object): string {
   if (ArrayBuffer.isView(instance)) return "bytes";
@@ -44,7 +60,8 @@ function revealedState(instance: object): string {
       if (typeof read !== "function") continue;
       try {
         const result: unknown = Reflect.apply(read, instance, []);
-        parts.push(JSON.stringify(typeof result === "bigint" ? String(result) : result));
+        if (types.isPromise(result)) result.catch(() => {});
+        else parts.push(JSON.stringify(typeof result === "bigint" ? String(result) : result));
       } catch {
         // A member that throws reveals nothing.
       }

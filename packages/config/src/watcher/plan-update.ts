@@ -4,7 +4,7 @@ import { TypedValue } from "@quorate/core/recipe";
 import { edited } from "../editing/edited.ts";
 import type { Syntax } from "../editing/syntax.ts";
 import { ConfigInvalidError } from "../errors.ts";
-import { instancesIn, isEqual } from "../instances.ts";
+import { instancesIn, isEqual, withInstancesOf } from "../instances.ts";
 import { copyOf, treeOf } from "../values.ts";
 
 /** A value that was written, or that was stored already. */
@@ -30,7 +30,7 @@ export async function planUpdate<Value>(
   const { value, isStored } = await typed.valueIn(node, "update");
   // Instances cannot be copied, so the draft gets its own from a second decoding.
   const hasInstances = instancesIn(value).length > 0;
-  const source = hasInstances ? (await typed.valueIn(node, "update")).value : value;
+  const source = hasInstances ? (withInstancesOf(value, (await typed.valueIn(node, "update")).value) as Value) : value;
   // Parts of a schema's output may belong to the schema, such as its defaults.
   const draft = syntax === undefined ? copyOf(source) : treeOf(source);
   const returned = await change(draft);

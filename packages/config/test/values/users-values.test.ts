@@ -90,6 +90,27 @@ test("update() writes an instance that was mutated or replaced, and keeps the ot
   expect(await updated("json", text, (draft) => void (draft.url.host = "b"), schema)).toBe(text.replace("/a/", "/b/"));
 });
 
+test("update() does not write a generated default if the value also has an instance", async () => {
+  let count = 0;
+  const schema = z.object({
+    url: z.string().transform((text) => new URL(text)),
+    id: z.number().default(() => ++count),
+  });
+  const text = '{"url": "http://a/"}';
+  expect(await updated("json", text, () => {}, schema)).toBeUndefined();
+  expect(await updated("json", text, (draft) => void (draft.url.host = "b"), schema)).toContain("http://b/");
+});
+
+test("update() leaves no unhandled rejection if an instance has a getter that rejects", async () => {
+  class Database extends Opaque {
+    get connection(): Promise<never> {
+      return Promise.reject(new Error("not connected"));
+    }
+  }
+  const schema = z.object({ database: z.string().transform((text) => new Database(text)) });
+  expect(await updated("json", '{"database": "a"}', () => {}, schema)).toBeUndefined();
+});
+
 test("update() writes a new order of instances that differ only in private fields", async () => {
   const schema = z.array(z.string().transform((text) => new Secret(text)));
   expect(await updated("json", '["a", "b"]', (draft) => draft.toReversed(), schema)).toBe('["b", "a"]');
