@@ -172,15 +172,25 @@ export function entryForDubbo(entry: string): string {
 
 /**
  * Returns the entry with `enabled` changed, for tools that drain another process's instance. All other fields are
- * preserved, including unknown ones.
+ * preserved, including unknown ones and the digits of numbers.
  *
  * @throws InvalidEntryError
  */
 export function entryWithEnabled(path: string, data: Uint8Array | null, enabled: boolean): string {
-  const { enabled: _, ...fields } = fieldsOf(path, data);
+  const stored = JSON.stringify(fieldsOf(path, data));
+  // Each number passes as a marked string, because JavaScript would round a Java long, and turn 1.0 into an integer.
+  let mark = "number:";
+  for (let count = 0; stored.includes(mark); count++) mark = `number${count}:`;
+  const marked = utf8(decompress(data as Uint8Array)).replaceAll(stringOrNumber, (token) =>
+    token.startsWith('"') ? token : `"${mark}${token}"`,
+  );
+  const { enabled: _, ...fields } = JSON.parse(marked) as Fields;
   const payload = payloadWithStatus(fields["payload"], enabled);
-  return JSON.stringify({ ...fields, payload, ...(!enabled && { enabled }) });
+  const entry = JSON.stringify({ ...fields, payload, ...(!enabled && { enabled }) });
+  return entry.replaceAll(new RegExp(`"${mark}([^"]+)"`, "g"), "$1");
 }
+
+const stringOrNumber = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.e+-]*/gi;
 
 /** The payload as a JSON value, or null if there is no payload. */
 function jsonOf(payload: unknown, path: string, op: string): unknown {
