@@ -49,6 +49,8 @@ export class Reconnector {
   #requesting: Attempt | undefined;
   /** The number of servers that did not respond within their turn. */
   #unresponsive = 0;
+  /** The lowest latency of a server that has opened or resumed the session. No shorter turn can succeed. */
+  #bestLatencyMs: number | undefined;
   #isStepping = false;
   #timer: NodeJS.Timeout | undefined;
   #resolveDrain: () => void = noop;
@@ -189,9 +191,12 @@ export class Reconnector {
    */
   #turnMs({ latencyMs, stage, since }: Attempt, now: number): number {
     const burstTurnMs = this.#plan.burstTurnMs(now, since);
-    if (stage === "requested" && Number.isFinite(burstTurnMs)) return Math.max(burstTurnMs, 2 * latencyMs);
+    const { turnMs } = this.#plan.pace;
+    if (stage === "requested" && Number.isFinite(burstTurnMs)) {
+      return Math.max(burstTurnMs, 2 * latencyMs, Math.min(1.25 * (this.#bestLatencyMs ?? 0), turnMs));
+    }
     const rounds = Math.floor(this.#unresponsive / Math.max(1, this.servers.length));
-    return Math.max(this.#plan.pace.turnMs, 3 * latencyMs) * 2 ** Math.min(rounds, 10);
+    return Math.max(turnMs, 3 * latencyMs) * 2 ** Math.min(rounds, 10);
   }
 
   #requestSession(): void {
@@ -261,6 +266,7 @@ export class Reconnector {
     for (const other of this.#attempts) {
       if (other !== attempt && ["requested", "late", "authenticating"].includes(other.stage)) this.#dismiss(other);
     }
+    this.#bestLatencyMs = Math.min(this.#bestLatencyMs ?? attempt.latencyMs, attempt.latencyMs);
     this.#cached.resumed();
     this.#events.opened(attempt.session);
   }

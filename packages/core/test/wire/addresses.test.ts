@@ -23,6 +23,13 @@ function serverAt(address: string, of: Sessions = sessions): ScriptedServer {
   return new ScriptedServer(network, { address: `${address}:2181`, sessions: of, timeOut: 10_000 });
 }
 
+function delayHandshakes(server: ScriptedServer, delayMs: number): void {
+  server.onHandshake = ({ connection }) => {
+    setTimeout(() => connection.openSession(), delayMs);
+    return true;
+  };
+}
+
 function outcomeOf({ events }: Opened): string[] {
   return events.names.filter((name) => name === "connected" || name === "expired");
 }
@@ -113,9 +120,10 @@ describe("behind one address", () => {
   const servers = [{ host: "balancer.test", port: 2181 }];
 
   /** Opens a session, and then makes its server silent. `isSilent` decides the fate of each later connection. */
-  async function silence(kind: "proxy" | "forwarder", isSilent: () => boolean) {
+  async function silence(kind: "proxy" | "forwarder", isSilent: () => boolean, handshakeMs = 0) {
     network.names.set("balancer.test", ["10.0.0.9"]);
     const server = serverAt("10.0.0.9");
+    if (handshakeMs > 0) delayHandshakes(server, handshakeMs);
     const opened = open(network, { servers, ...timing });
     await advance(2_000);
     server.connection.peer.onData = () => {};
@@ -135,20 +143,21 @@ describe("behind one address", () => {
   it("reaches a server that needs 150 ms for the handshake, before the last attempts reach a silent one", async () => {
     let connections = 0;
     const { server, opened, untilDeadlineMs } = await silence("proxy", () => ++connections > 6);
-    server.onHandshake = ({ connection }) => {
-      setTimeout(() => connection.openSession(), 150);
-      return true;
-    };
+    delayHandshakes(server, 150);
+    await advance(untilDeadlineMs - 100);
+    expect(outcomeOf(opened)).toEqual(["connected", "connected"]);
+  });
+
+  it("does not drop a server that is as slow as it always was", async () => {
+    let connections = 0;
+    const { opened, untilDeadlineMs } = await silence("proxy", () => ++connections !== 3, 400);
     await advance(untilDeadlineMs - 100);
     expect(outcomeOf(opened)).toEqual(["connected", "connected"]);
   });
 
   it("still waits for a server that needs 900 ms for the handshake", async () => {
     const { server, opened, untilDeadlineMs } = await silence("proxy", () => false);
-    server.onHandshake = ({ connection }) => {
-      setTimeout(() => connection.openSession(), 900);
-      return true;
-    };
+    delayHandshakes(server, 900);
     await advance(untilDeadlineMs - 100);
     expect(outcomeOf(opened)).toEqual(["connected", "connected"]);
   });
