@@ -33,7 +33,7 @@ export function deleteEphemeral(session: Session, path: string, logger: Logger, 
  */
 export function unlessAborted(signal: AbortSignal | undefined): InternalCallOptions | undefined {
   signal?.throwIfAborted();
-  return signal && { [beforeLateWrite]: async () => signal.throwIfAborted() };
+  return signal && checkedBeforeLateWrite(async () => signal.throwIfAborted());
 }
 
 /**
@@ -47,7 +47,12 @@ export function unlessAbandoned(isAbandoned: () => boolean): InternalCallOptions
     if (isAbandoned()) throw new AbortedError("write: the call was abandoned", { op: "write", outcome: "not-applied" });
   };
   check();
-  return { [beforeLateWrite]: async () => check() };
+  return checkedBeforeLateWrite(async () => check());
+}
+
+/** As a function literal under the computed key, `check` would be named at run time, which costs a microsecond. */
+function checkedBeforeLateWrite(check: () => Promise<void>): InternalCallOptions {
+  return { [beforeLateWrite]: check };
 }
 
 const logged = new WeakSet<object>();
