@@ -9,7 +9,8 @@ import { createSecureContext } from "node:tls";
 import { connect } from "@quorate/core";
 import { ServiceRegistry } from "@quorate/registry";
 import { createDispatcher, type DispatcherOptions } from "@quorate/registry/undici";
-import { Agent, request, fetch as undiciFetch } from "undici";
+import * as undici from "undici";
+import { Agent, Client, RetryAgent, request, fetch as undiciFetch } from "undici";
 import { beforeEach, describe, expect, inject, onTestFinished, test, vi } from "vitest";
 import { certificateFor } from "../support/certificates.ts";
 
@@ -139,13 +140,14 @@ test("run() ejects an instance if node:http rejects with an AbortError that a ti
 });
 
 describe("TLS", async () => {
-  const [orders, stock, address, host] = await Promise.all([
+  const [orders, stock, address, host, both] = await Promise.all([
     certificateFor("orders.service"),
     certificateFor("stock.service"),
     certificateFor("127.0.0.1"),
     certificateFor("localhost"),
+    certificateFor("orders.service", "127.0.0.1"),
   ]);
-  const ca = [orders, stock, address, host].map(({ cert }) => cert);
+  const ca = [orders, stock, address, host, both].map(({ cert }) => cert);
   const trusting = (options: { connections?: number; connect?: { servername: string } } = {}) =>
     dispatcherOf({ dispatcher: new Agent({ ...options, connect: { ca, ...options.connect } }) });
 
@@ -183,10 +185,62 @@ describe("TLS", async () => {
     expect(await read(trusting({ connections: 1 }))).toBe("false");
   });
 
-  test("accepts a certificate for the IP address through an Agent with one connection", async () => {
-    await serveTls(address);
-    const dispatcher = trusting({ connections: 1 });
+  const single = () => new Agent({ connections: 1, connect: { ca } });
+  test.for<[string, (origin: string) => undici.Dispatcher]>([
+    ["an Agent with one connection", single],
+    ["a composed Agent with one connection", () => single().compose((dispatch) => dispatch)],
+    ["a RetryAgent", () => new RetryAgent(new Agent({ connect: { ca } }))],
+    ["a Client", (origin) => new Client(origin, { connect: { ca } })],
+  ])("accepts a certificate for the IP address through %s", async ([, open]) => {
+    const { port } = (await serveTls(address)).address() as AddressInfo;
+    const dispatcher = dispatcherOf({ dispatcher: open(`https://127.0.0.1:${port}`) });
     expect([await read(dispatcher), await read(dispatcher)]).toEqual(["false", "false"]);
+  });
+
+  test("accepts a certificate for the IP address with more concurrent requests than connections", async () => {
+    const server = await serveTls(address, { names: ["orders", "stock"] });
+    let connections = 0;
+    server.on("connection", () => void connections++);
+    const dispatcher = trusting({ connections: 2 });
+    const names = Array.from({ length: 20 }, (_, i) => (i % 2 === 0 ? "orders" : "stock"));
+    expect(await Promise.all(names.map((name) => read(dispatcher, name)))).toEqual(names.map(() => "false"));
+    // For each service, at most one failed handshake and two connections.
+    expect(connections).toBeLessThanOrEqual(6);
+  });
+
+  test("rejects all concurrent requests after two handshakes if the certificate is for another name", async () => {
+    const server = await serveTls(stock);
+    let connections = 0;
+    server.on("connection", () => void connections++);
+    const dispatcher = trusting({ connections: 2 });
+    const codes = Array.from({ length: 5 }, () => read(dispatcher).catch(({ code }) => code as string));
+    expect(new Set(await Promise.all(codes))).toEqual(new Set(["ERR_TLS_CERT_ALTNAME_INVALID"]));
+    expect(connections).toBe(2);
+  });
+
+  test("rejects all concurrent requests after one connect timeout if the handshake hangs", async () => {
+    const server = await serveTls({ SNICallback() {} }, { at: "localhost" });
+    let connections = 0;
+    server.on("connection", () => void connections++);
+    const dispatcher = dispatcherOf({ dispatcher: new Agent({ connect: { timeout: 200 } }) });
+    const codes = [0, 1].map(() => read(dispatcher).catch(({ code }) => code as string));
+    expect(await Promise.all(codes)).toEqual(["UND_ERR_CONNECT_TIMEOUT", "UND_ERR_CONNECT_TIMEOUT"]);
+    expect(connections).toBeLessThanOrEqual(1);
+  });
+
+  test("close() waits for the handshakes that requests still need", async () => {
+    const server = await serveTls(address);
+    const agent = new Agent({ connect: { ca } });
+    const dispatcher = dispatcherOf({ dispatcher: agent });
+    const reading = Promise.all([read(dispatcher), read(dispatcher)]);
+    const closing = once(server, "connection").then(() => dispatcher.close().then(() => agent.close()));
+    expect(await reading).toEqual(["false", "false"]);
+    await closing;
+  });
+
+  test("prefers the URL's name to the address, except with undici before 7.17", async () => {
+    await serveTls(both);
+    expect(await read(trusting())).toBe("RoundRobinPool" in undici ? "orders.service" : "false");
   });
 
   test("accepts a certificate for the servername of the caller's Agent", async () => {

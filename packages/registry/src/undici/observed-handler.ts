@@ -12,6 +12,8 @@ export interface RequestEnd {
 }
 
 export interface Observer {
+  /** Called when the request has a connection. */
+  started?(): void;
   ended(end: RequestEnd): void;
   /**
    * Called if the request failed before anything was sent.
@@ -64,6 +66,7 @@ function hooksOf(observer: Observer): ReadonlyMap<unknown, Hook> {
   };
   const begin = (flow: Flow, start: () => unknown): unknown => {
     hasBegun = true;
+    observer.started?.();
     const result = start();
     isSent = flow?.aborted !== true;
     return result;

@@ -4,6 +4,15 @@ import type { ServiceInstance } from "../entry/service-instance.ts";
 import { type Handler, type Observer, observed } from "./observed-handler.ts";
 import { isAbortOf } from "./waiting-requests.ts";
 
+/**
+ * After a certificate for another name, a `Client` of undici never sends a request again. Older pools and agents keep
+ * such a client, so with them the address is tried first. undici exports no version; this class is new in 7.17.
+ */
+const replacesStuckClients = "RoundRobinPool" in undici;
+
+/** The errors of a probe that also fail the requests that waited for it. After any other, each tries for itself. */
+const sharedErrors: ReadonlySet<unknown> = new Set(["ERR_TLS_CERT_ALTNAME_INVALID", "UND_ERR_CONNECT_TIMEOUT"]);
+
 /** A request to an instance over TLS. */
 export interface TlsRequest {
   readonly instance: ServiceInstance;
@@ -16,50 +25,101 @@ export interface TlsRequest {
   fail(error: Error): void;
 }
 
+/** The first request to an instance, which finds out the name to verify. */
+interface Probe {
+  readonly tls: TlsRequest;
+  /** Resolves when the request has started, or with its error. */
+  readonly outcome: Promise<Error | undefined>;
+}
+
 /**
  * Accepts a certificate for the URL's name or for the instance's address. A request can choose only one name to verify,
  * and the TLS options belong to the dispatcher that sends it. So a failed handshake is retried once with the other name.
+ *
+ * A pool with a connection limit can lose the requests in its queue when a handshake fails. So until an instance's name
+ * is known, only one request at a time is passed to its origin.
  */
 export class ServerNames {
-  /** The instances that are tried by address first, so that their connections are reused. */
-  readonly #byAddress = new WeakSet<ServiceInstance>();
+  /** Whether an instance's last request verified the URL's name, and not the address. */
+  readonly #isNamed = new WeakMap<ServiceInstance, boolean>();
+  /** By origin. */
+  readonly #probes = new Map<unknown, Probe>();
 
   /** If both handshakes fail, the request fails with the error for the URL's name. */
-  dispatch({ instance, name, request, handler, dispatch, fail }: TlsRequest): boolean {
-    const named = { ...request, servername: name };
-    const isByAddress = this.#byAddress.has(instance);
-    const send = (options: Dispatcher.DispatchOptions, onFailure: (error: Error) => void): boolean => {
-      const failedEarly: Observer["failedEarly"] = (error) => {
-        if (!mayBeHandshakeError(error) || isAbortOf(request, error) || isDestroyed(request.body)) return false;
-        onFailure(error);
-        return true;
-      };
-      return dispatch(options, observed(handler, { ended() {}, failedEarly }));
+  dispatch(tls: TlsRequest): void {
+    const { origin } = tls.request;
+    const probe = this.#probes.get(origin);
+    if (probe !== undefined) {
+      void probe.outcome.then((error) => this.#resume(tls, probe.tls, error));
+    } else if (this.#isNamed.has(tls.instance)) {
+      this.#send(tls);
+    } else {
+      let resolve: (error: Error | undefined) => void;
+      const outcome = new Promise<Error | undefined>((settle) => (resolve = settle));
+      this.#probes.set(origin, { tls, outcome });
+      this.#send(tls, (error) => {
+        if (this.#probes.get(origin)?.tls === tls) this.#probes.delete(origin);
+        resolve(error);
+      });
+    }
+  }
+
+  /** Resolves when no request waits for a probe. */
+  async whenIdle(): Promise<void> {
+    for (const { outcome } of this.#probes.values()) {
+      await outcome;
+      // The requests that waited may start the next probe.
+      await Promise.resolve();
+    }
+  }
+
+  #resume(tls: TlsRequest, probe: TlsRequest, error: Error | undefined): void {
+    if (error === undefined || isAbortOf(probe.request, error)) this.dispatch(tls);
+    else if (!sharedErrors.has((error as NodeJS.ErrnoException).code)) this.#send(tls);
+    else if (tls.instance === probe.instance) tls.fail(error);
+    else this.dispatch(tls);
+  }
+
+  /** @param settled called when the request starts, and when it ends */
+  #send({ instance, name, request, handler, dispatch, fail }: TlsRequest, settled?: (error?: Error) => void): void {
+    const giveUp = (error: Error): void => {
+      this.#isNamed.delete(instance);
+      settled?.(error);
+      fail(error);
     };
-    const retry = (first: Error): void => {
-      if (isByAddress) this.#byAddress.delete(instance);
-      else this.#byAddress.add(instance);
+    const attempt = (isNamed: boolean, onFailure: (error: Error) => void): void => {
+      const observer: Observer = {
+        started: () => {
+          this.#isNamed.set(instance, isNamed);
+          settled?.();
+        },
+        ended: ({ error }) => settled?.(error),
+        failedEarly: (error) => {
+          if (!mayBeHandshakeError(error) || isAbortOf(request, error) || isDestroyed(request.body)) return false;
+          // undici is still emptying the queue of the failed connection.
+          queueMicrotask(() => onFailure(error));
+          return true;
+        },
+      };
+      const options = isNamed ? { ...request, servername: name } : request;
       try {
-        send(isByAddress ? named : request, (second) => {
-          this.#byAddress.delete(instance);
-          fail(isByAddress ? second : first);
-        });
+        dispatch(options, observed(handler, observer));
       } catch (error) {
-        fail(error as Error);
+        giveUp(error as Error);
       }
     };
-    // undici is still emptying the queue of the failed connection.
-    return send(isByAddress ? request : named, (error) => queueMicrotask(() => retry(error)));
+    const isNamed = this.#isNamed.get(instance) ?? replacesStuckClients;
+    attempt(isNamed, (first) => attempt(!isNamed, (second) => giveUp(isNamed ? first : second)));
   }
 }
 
 /**
- * False for an `Agent` of undici 6 with `connections: 1`. After a certificate for another name, its only client for
- * that origin never sends a request again. undici has no public way to read the option.
+ * False if the dispatcher is known to keep its only `Client`, so that a second handshake would never start. undici has
+ * no public way to read an `Agent`'s options.
  */
 export function survivesWrongName(dispatcher: Dispatcher): boolean {
-  const isVersion6 = !("cacheStores" in undici);
-  if (!isVersion6) return true;
+  if (dispatcher instanceof undici.Client) return false;
+  if (replacesStuckClients) return true;
   const key = Object.getOwnPropertySymbols(dispatcher).find(({ description }) => description === "options");
   return key === undefined || (Reflect.get(dispatcher, key) as undici.Agent.Options | undefined)?.connections !== 1;
 }

@@ -121,7 +121,10 @@ export class ServiceDispatcher extends Dispatcher implements AsyncDisposable {
 
   /** Waits for requests that were sent. Requests that still wait for discovery reject with ClosedError. Idempotent. */
   override close(callback?: () => void): Promise<void> {
-    return this.#end((agent) => agent.close(), callback);
+    return this.#end(async () => {
+      await this.#serverNames.whenIdle();
+      await this.#pools.end((agent) => agent.close());
+    }, callback);
   }
 
   /**
@@ -129,25 +132,21 @@ export class ServiceDispatcher extends Dispatcher implements AsyncDisposable {
    * given.
    */
   override destroy(error?: Error | null | (() => void), callback?: () => void): Promise<void> {
-    if (typeof error === "function") return this.#end((agent) => agent.destroy(null), error);
-    return this.#end((agent) => agent.destroy(error ?? null), callback, error);
+    if (typeof error === "function") return this.destroy(null, error);
+    return this.#end(() => this.#pools.end((agent) => agent.destroy(error ?? null)), callback, error);
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }
 
-  async #end(
-    endAgent: (agent: Dispatcher) => Promise<void>,
-    callback: (() => void) | undefined,
-    error?: Error | null,
-  ): Promise<void> {
+  async #end(endPools: () => Promise<void>, callback: (() => void) | undefined, error?: Error | null): Promise<void> {
     const isFirst = !this.#isClosed;
     this.#isClosed = true;
     const closing = this.#hosts.close();
     this.#waiting.rejectAll(error ?? new ClosedError("the dispatcher was closed", { op: "dispatch" }));
     await closing;
-    if (isFirst) await this.#pools.end(endAgent);
+    if (isFirst) await endPools();
     callback?.();
   }
 
@@ -215,7 +214,7 @@ export class ServiceDispatcher extends Dispatcher implements AsyncDisposable {
       if (target.protocol !== "https:" || servername || !survivesWrongName(pool.dispatcher)) {
         return sender.dispatch(direct, watched);
       }
-      return this.#serverNames.dispatch({
+      this.#serverNames.dispatch({
         instance,
         name: origin.hostname,
         request: direct,
@@ -223,6 +222,7 @@ export class ServiceDispatcher extends Dispatcher implements AsyncDisposable {
         dispatch: sender.dispatch.bind(sender),
         fail: (error) => failRequest(watched, error),
       });
+      return true;
     } catch (error) {
       end(isOwnError(error as Error) ? "cancelled" : "failure");
       failRequest(handler, error as Error);
