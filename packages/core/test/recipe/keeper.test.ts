@@ -226,7 +226,7 @@ describe("EphemeralNode after session expiry", () => {
   it("isPresent is false after the session's deadline, even before any timer fires", async () => {
     const node = await kept();
     const clock = vi.spyOn(performance, "now").mockReturnValue(performance.now() + 60_000);
-    expect([node.isPresent, reasonOf(node)]).toEqual([false, "present"]);
+    expect([node.isPresent, reasonOf(node)]).toEqual([false, "session-lost"]);
     clock.mockRestore();
     expect(node.isPresent).toBe(true);
   });
