@@ -1,5 +1,6 @@
 import { ConfigTree, ConfigWatcher } from "@quorate/config";
 import { type Client, connect } from "@quorate/core";
+import { watchOnce } from "@quorate/core/internal";
 import { LeaderLatch } from "@quorate/leader";
 import { EphemeralNode, Group, watchAlive } from "@quorate/liveness";
 import { Mutex, ReadWriteLock, Semaphore } from "@quorate/lock";
@@ -104,6 +105,23 @@ describe.each(["pause", "suspend"] as const)("in the first tick after %s()", (fa
       const absent = { kind: "absent", reason: "session-lost" };
       expect([node.state, registration.state]).toEqual([absent, absent]);
       expect((await node.states().next()).value).toEqual(absent);
+    }));
+
+  test("a TTL znode is present only if its last write is more recent than ttlMs", () =>
+    inProcess(async (client, freeze) => {
+      const short = await EphemeralNode.keep(client, "/short", null, { mode: "ttl", ttlMs: frozenMs / 2 });
+      const long = await EphemeralNode.keep(client, "/long", null, { mode: "ttl", ttlMs: frozenMs * 2 });
+      await freeze();
+      expect([short.isPresent, long.isPresent]).toEqual([false, true]);
+      await sleep(frozenMs);
+      expect([short.isPresent, long.isPresent]).toEqual([true, true]);
+    }));
+
+  test("watchOnce() rejects as not applied instead of waiting for the old connection", () =>
+    inProcess(async (client, freeze) => {
+      await freeze();
+      const { reply } = watchOnce(client.session, { kind: "exists", path: "/a" }, () => {});
+      await expect(reply).rejects.toMatchObject({ code: "CONNECTION_LOSS", outcome: "not-applied" });
     }));
 
   test("calls of the old session and of a lease reject as not applied", () =>

@@ -96,15 +96,16 @@ export class EphemeralNode implements AsyncDisposable {
     return this.#keeper.data;
   }
 
-  /** Reads the clock, like `isPresent`. */
+  /** Reads the clock, so an ephemeral node is absent after its session's deadline. */
   get state(): NodeState {
     const state = this.#keeper.state.value;
-    return state.kind === "present" && !this.isPresent ? { kind: "absent", reason: "session-lost" } : state;
+    return state.kind === "present" && this.#keeper.isSessionOver ? { kind: "absent", reason: "session-lost" } : state;
   }
 
   /**
    * Whether the node is certain to exist. This getter reads the clock, so it is false after the session's local
-   * deadline even if the event loop was blocked or the process was frozen.
+   * deadline even if the event loop was blocked or the process was frozen. In `ttl` mode, it is false when `ttlMs` has
+   * passed since the last write.
    */
   get isPresent(): boolean {
     return this.#keeper.isPresent;

@@ -9,6 +9,7 @@ import {
 import type { Logger } from "../diagnostics/logger.ts";
 import type { WatchEvent } from "../driver/driver.ts";
 import { isTransientError } from "../errors/classify.ts";
+import { ConnectionLossError } from "../errors/client-errors.ts";
 import { ignoreNoNode, NoNodeError, ServerError } from "../errors/server-errors.ts";
 import { RetryTimer } from "./retry-timer.ts";
 import type { SessionLink } from "./session-link.ts";
@@ -275,6 +276,12 @@ function readWatched(
   path: string,
   watch: boolean,
 ): Promise<OneShotReplies[OneShotKind]> {
+  // After a freeze the driver would still send the read, and its caller would wait for a connection that may be dead.
+  if (!link.connected && !link.signal.aborted) {
+    return Promise.reject(
+      new ConnectionLossError("watch: not connected to a server", { op: "watch", path, outcome: "not-applied" }),
+    );
+  }
   switch (kind) {
     case "data":
       return link.request({ op: "getData", path, watch });

@@ -10,6 +10,7 @@ import { isPermanentError } from "../../errors/classify.ts";
 import { ClosedError, ConnectionLossError, SessionExpiredError } from "../../errors/client-errors.ts";
 import { NoAuthError } from "../../errors/server-errors.ts";
 import { coreOf, type Session } from "../../session/session.ts";
+import { elapsedSince, now } from "../../time/clock.ts";
 import { clampDelay, nextImmediate, timers } from "../../time/timers.ts";
 import { retryAcrossSessions, transientRetryDelayMs } from "../retry.ts";
 import { createNode } from "./create-node.ts";
@@ -81,6 +82,8 @@ export class Keeper {
   #unreadableSince: number | undefined;
   #touchTimer: ReturnType<typeof setTimeout> | undefined;
   #isTouchDue = false;
+  /** When the last successful write began. The servers count a TTL from that time or later. */
+  #touchedAt = 0;
   #disposal: Disposal = "delete";
   /** Whether the znode may be the work of another process or call. */
   #isInherited = false;
@@ -125,10 +128,16 @@ export class Keeper {
     return this.#desired.data;
   }
 
-  /** Whether the node is certain to exist. Checks the session's deadline against the clock. */
+  /** Whether the node is certain to exist. Checks the session's deadline or the TTL against the clock. */
   get isPresent(): boolean {
-    if (this.state.value.kind !== "present") return false;
-    return !isSessionBound(this.#creation) || timers.performance.now() < (this.#node?.session.validUntil ?? 0);
+    if (this.state.value.kind !== "present" || this.isSessionOver) return false;
+    const { ttlMs } = this.#creation;
+    return ttlMs === undefined || elapsedSince(this.#touchedAt) < ttlMs;
+  }
+
+  /** Whether the node is ephemeral, and its session's deadline has passed. */
+  get isSessionOver(): boolean {
+    return isSessionBound(this.#creation) && timers.performance.now() >= (this.#node?.session.validUntil ?? 0);
   }
 
   /** @returns the revision for `whenWritten()` */
@@ -271,6 +280,7 @@ export class Keeper {
     }
     const { data, revision } = this.#desired;
     const stored = this.#storedForm(data);
+    const startedAt = now();
     const result = await createNode(session, this.#creation, stored, this.#ownership, this.#stop.signal);
     if (result.kind === "occupied") {
       const { stat, error } = result;
@@ -305,7 +315,8 @@ export class Keeper {
       this.#accepted = data;
       this.#recordWrite({ revision });
     }
-    this.#scheduleTouch();
+    this.#touchedAt = startedAt;
+    this.#scheduleTouch(startedAt);
     this.#setState({ kind: "present", path, czxid: stat.czxid });
   }
 
@@ -390,8 +401,10 @@ export class Keeper {
   async #write(node: OwnNode): Promise<boolean> {
     const { data, revision } = this.#desired;
     const stored = this.#storedForm(data);
+    const startedAt = now();
     try {
       if (!(await writeOwn(node, this.#ownership, stored, this.#stop.signal))) return false;
+      this.#touchedAt = startedAt;
       this.#isTouchDue = stored !== this.#storedForm(data);
       this.#accepted = data;
       this.#recordWrite({ revision });
@@ -402,7 +415,7 @@ export class Keeper {
       if (this.#desired.revision === revision) this.#desired = { data: this.#accepted, revision };
       this.#recordWrite({ revision, error: error as Error });
     }
-    this.#scheduleTouch();
+    this.#scheduleTouch(startedAt);
     return true;
   }
 
@@ -426,11 +439,12 @@ export class Keeper {
     }
   }
 
-  #scheduleTouch(): void {
+  /** @param startedAt when the last write began. Its response may have been delayed by a freeze or an outage. */
+  #scheduleTouch(startedAt: number): void {
     const { ttlMs } = this.#creation;
     if (ttlMs === undefined) return;
     timers.clearTimeout(this.#touchTimer);
-    this.#touchTimer = timers.setTimeout(() => this.#touch(), clampDelay(ttlMs / 3));
+    this.#touchTimer = timers.setTimeout(() => this.#touch(), clampDelay(ttlMs / 3 - elapsedSince(startedAt)));
     this.#touchTimer.unref();
   }
 

@@ -92,8 +92,8 @@ export function isSessionBound({ mode }: Creation): boolean {
 /**
  * Whether the node exists, as far as this process knows.
  *
- * - `present`: created, and not known to be gone. The state stays `present` while the connection is suspended;
- *   `EphemeralNode.isPresent` also checks the session's deadline.
+ * - `present`: created, and not known to be gone. The state stays `present` while the connection is suspended,
+ *   for an ephemeral node until the session's deadline. `EphemeralNode.isPresent` also checks the TTL.
  * - `absent`: missing. The node is created as soon as `reason` no longer applies.
  * - `closed`: final.
  */
