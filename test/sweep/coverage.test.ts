@@ -36,7 +36,7 @@ const exempt = {
   ],
   isNotPublic: [
     /^(Mutex|MultiLock|Semaphore)\.(take|tryTake)$/,
-    /^(Registration\.open|LeasedItem\.(deliver|deadLetterInvalid|failedCall|timeOut))$/,
+    /^((Dubbo)?Registration\.open|LeasedItem\.(deliver|deadLetterInvalid|failedCall|timeOut))$/,
   ],
   isDeprecatedAndOnlyDelegates: [/^(StripedLock\.\w+|FailedItems\.putBack|LeasedItem\.setAside)$/],
 };

@@ -223,7 +223,7 @@ describe("EphemeralNode after session expiry", () => {
     expect([reasonOf(node), tree().data("/n")]).toEqual(["present", "1"]);
   });
 
-  it("isPresent is false after the session's deadline, even before any timer fires", async () => {
+  it("is reported as lost after the session's deadline, even before any timer fires", async () => {
     const node = await kept();
     const clock = vi.spyOn(performance, "now").mockReturnValue(performance.now() + 60_000);
     expect([node.isPresent, reasonOf(node)]).toEqual([false, "session-lost"]);
