@@ -25,7 +25,7 @@ export const needs: Readonly<Record<string, Needs>> = {
     },
     "integration/caches": {
       // One-shot watches merge rapid changes into one event, and cause one more read for each.
-      "cache() > loads 3,000 znodes with batched reads and one watch, and rereads only changed data after a reconnect":
+      "cache() > loads 3,000 znodes with one watch, and batches the reads of the load and of a reconnect":
         "persistent-watches",
     },
     "integration/config": {
