@@ -75,6 +75,7 @@ export {
   inheritRunTimeout,
   runWithTimeout,
   untilGraceEnds,
+  viewWithin,
 } from "./recipe/lease/timed-run.ts";
 export { backOff, retryIdempotent, transientRetryDelayMs } from "./recipe/retry.ts";
 export { RunTimeout, resolveRunTimeoutMs, settledSignal } from "./recipe/run-timeout.ts";

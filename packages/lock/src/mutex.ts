@@ -1,5 +1,5 @@
 import type { Client, Lease, Session, SuspendedPolicy } from "@quorate/core";
-import { callOptionNames, checkOptions } from "@quorate/core/internal";
+import { callOptionNames, checkOptions, viewWithin } from "@quorate/core/internal";
 import {
   acquireLease,
   type CallOptions,
@@ -71,6 +71,23 @@ export class Mutex extends Lock<AcquireOptions> {
     callback: (lease: Lease) => Promise<T> | T,
     options: AcquireOptions & LockRunOptions = {},
   ): Promise<T> {
+    const onRevoke = options?.runTimeoutMs === undefined ? undefined : options.onRevoke;
+    if (typeof onRevoke !== "function") return this.#runAsOwner(callback, options);
+    // The lease of `onRevoke` has the same timeout, which starts with the callback.
+    let onStart: (lease: Lease) => void;
+    const started = new Promise<Lease>((resolve) => {
+      onStart = resolve;
+    });
+    return this.#runAsOwner(
+      (lease) => {
+        onStart(lease);
+        return callback(lease);
+      },
+      { ...withOwner(options, options.owner), onRevoke: async (lease) => onRevoke(viewWithin(await started, lease)) },
+    );
+  }
+
+  #runAsOwner<T>(callback: (lease: Lease) => Promise<T> | T, options: AcquireOptions & LockRunOptions): Promise<T> {
     const owners = this.#owners;
     if (owners === undefined) return super.run(callback, options);
     const owner = owners.ownerOf(options) ?? Symbol(`holder of ${this.path}`);

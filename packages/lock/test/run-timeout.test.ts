@@ -131,6 +131,43 @@ describe("run() with runTimeoutMs", () => {
     expect(vi.getTimerCount()).toBe(0);
   });
 
+  it("rejects with TIMEOUT, and does not delay drain(), if the callback has released its lease", async () => {
+    const { lease, errors } = await start(mutexOf(a), (held) => held.release().then(hang));
+    await advance(runTimeoutMs);
+    expect(errors).toMatchObject([timeout]);
+    expect(lease.signal.reason).toBe(errors[0]);
+    const draining = trackSettled(a.client.drain());
+    await advance(1);
+    expect(draining.state).not.toBe("pending");
+  });
+
+  it("does not keep the process alive after close()", async () => {
+    const setTimer = vi.spyOn(globalThis, "setTimeout");
+    const { errors } = await start(mutexOf(a));
+    const timer = setTimer.mock.results[setTimer.mock.calls.findIndex(([, ms]) => ms === runTimeoutMs)]?.value;
+    setTimer.mockRestore();
+    expect(timer.hasRef()).toBe(true);
+    await a.client.close();
+    expect(timer.hasRef()).toBe(false);
+    await vi.advanceTimersByTimeAsync(runTimeoutMs);
+    expect(errors).toMatchObject([{ code: "LEASE_LOST" }]);
+  });
+
+  it.each([{}, { reentrant: true }, { handOffs: 4 }])("ends the lease of onRevoke, with %o", async (options) => {
+    let revoked: Lease | undefined;
+    const onRevoke = (lease: Lease): void => void (revoked = lease);
+    const stop = () => new Promise((resolve) => setTimeout(resolve, runTimeoutMs + 10));
+    const running = new Mutex(a.client, "/l", options).run(stop, { runTimeoutMs, onRevoke }).catch(() => {});
+    await serveAll(a);
+    await Promise.all([mutexOf(b).revoke(), serveAll(a, b)]);
+    await advance(runTimeoutMs);
+    await running;
+    expect(revoked?.signal.reason).toMatchObject(timeout);
+    await expect(revoked?.transaction().create("/late").commit()).rejects.toMatchObject(lost);
+    await advance(10);
+    expect(holders()).toEqual([]);
+  });
+
   it("keeps the fencingTokens of a MultiLock", async () => {
     const { lease } = await start(new MultiLock(a.client, ["/l", "/m"]), () => {});
     expect([...lease.fencingTokens.keys()]).toEqual(["/l", "/m"]);

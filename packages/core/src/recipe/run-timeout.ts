@@ -29,6 +29,8 @@ export class RunTimeout {
   /** Resolves when the timeout expires, which never happens after `stop()`. */
   readonly expired: Promise<void>;
   readonly stop: () => void;
+  /** Lets the process exit before the timeout. */
+  readonly unref: () => void;
   readonly #controller = new AbortController();
   readonly #expire: () => void;
   #error: TimeoutError | undefined;
@@ -50,6 +52,7 @@ export class RunTimeout {
     };
     const timer = timers.setTimeout(this.#expire, timeoutMs);
     const unsubscribe = onceAborted(leaseSignal, () => this.#controller.abort(leaseSignal?.reason));
+    this.unref = () => void timer.unref();
     this.stop = () => {
       timers.clearTimeout(timer);
       unsubscribe();

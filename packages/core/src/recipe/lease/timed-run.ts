@@ -37,10 +37,13 @@ export async function runWithTimeout<Held extends Lease, T>(
 ): Promise<T> {
   const session = client?.session;
   const run = new TimedRun(runTimeoutMs, path);
-  const timed = new TimedLease(lease, run);
+  const timed = new TimedLease(lease, run, "own");
+  // A hung callback must not keep the process alive after the client has closed.
+  const unsubscribe = onceAborted(session?.signal, run.timeout.unref);
   const running = (async () => callback(timed as Lease as Held))();
   const ended = settledSignal(running);
   await Promise.race([running.catch(() => {}), run.timeout.expired]);
+  unsubscribe();
   if (!run.stop()) {
     timed.detach();
     return running;
@@ -52,7 +55,7 @@ export async function runWithTimeout<Held extends Lease, T>(
   onceAborted(ended, () => timed.detach());
   const graceMs = session?.negotiatedTimeoutMs ?? localGraceMs;
   await pause(graceMs, run.idle.signal, session?.signal);
-  if (!ended.aborted && session?.signal.aborted !== true) {
+  if (!ended.aborted && !run.idle.signal.aborted && session?.signal.aborted !== true) {
     logger.warn(
       `the callback of lock ${path} did not stop within ${graceMs} ms after runTimeoutMs; releasing the lock`,
     );
@@ -70,6 +73,11 @@ export async function runWithTimeout<Held extends Lease, T>(
  */
 export function inheritRunTimeout<Held extends Lease>(outer: Lease | undefined, nested: Held): Held {
   return outer instanceof TimedLease ? (outer.adopt(nested) as Held) : nested;
+}
+
+/** Returns a view of `lease` that ends with the timeout of `outer`. Unlike a nested lease, it needs no release. */
+export function viewWithin(outer: Lease, lease: Lease): Lease {
+  return outer instanceof TimedLease ? outer.view(lease) : lease;
 }
 
 /** Undoes `inheritRunTimeout()` for a lease that its holder releases directly. */
@@ -123,6 +131,7 @@ class TimedRun {
   stop(): boolean {
     this.#isInTime = !this.hasExpired();
     this.timeout.stop();
+    this.#checkIdle();
     return !this.#isInTime;
   }
 
@@ -130,8 +139,13 @@ class TimedRun {
   addLease(): () => void {
     this.#leases++;
     return () => {
-      if (--this.#leases === 0 && this.timeout.error !== undefined) this.idle.abort();
+      this.#leases--;
+      this.#checkIdle();
     };
+  }
+
+  #checkIdle(): void {
+    if (this.#leases === 0 && this.timeout.error !== undefined) this.idle.abort();
   }
 }
 
@@ -140,14 +154,21 @@ class TimedLease implements Lease {
   readonly #lease: Lease;
   readonly #run: TimedRun;
   readonly #controller = new AbortController();
-  readonly #cleanups: (() => void)[];
+  readonly #cleanups: (() => void)[] = [];
 
-  constructor(lease: Lease, run: TimedRun) {
+  /** @param role `own` for the callback's lease, `nested` for a further hold, `view` for one that holds nothing */
+  constructor(lease: Lease, run: TimedRun, role: "own" | "nested" | "view" = "nested") {
     this.#lease = lease;
     this.#run = run;
     const follow = (signal: AbortSignal) => onceAborted(signal, () => this.#controller.abort(signal.reason));
-    this.#cleanups = [follow(lease.signal), follow(run.timeout.signal), run.addLease()];
-    this.#cleanups.push(onceAborted(run.abandoned.signal, () => void this[Symbol.asyncDispose]()));
+    this.#cleanups.push(follow(lease.signal));
+    const unfollow = follow(run.timeout.signal);
+    // The callback's own signal reports the timeout even after an early release.
+    if (role === "nested") this.#cleanups.push(unfollow);
+    if (role !== "view") {
+      this.#cleanups.push(run.addLease());
+      this.#cleanups.push(onceAborted(run.abandoned.signal, () => void this[Symbol.asyncDispose]()));
+    }
     // The members that a kind of lock adds, such as `fencingTokens`.
     for (const key of Object.keys(lease)) if (!(key in this)) Reflect.set(this, key, Reflect.get(lease, key));
     const { downgrade } = lease as { readonly downgrade?: () => Promise<Lease> };
@@ -195,6 +216,10 @@ class TimedLease implements Lease {
   detach(alsoInherited = false): void {
     for (const cleanup of this.#cleanups.splice(0)) cleanup();
     if (alsoInherited) detachRunTimeout(this.#lease);
+  }
+
+  view(lease: Lease): Lease {
+    return new TimedLease(lease, this.#run, "view");
   }
 
   adopt(nested: Lease): Lease {
