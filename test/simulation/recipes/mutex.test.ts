@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
+import type { Lease, QuorateError } from "@quorate/core";
 import { Mutex } from "@quorate/lock";
 import type { SimulatedEnsemble } from "@quorate/testing/simulation";
 import { connected, quick } from "../support/connected.ts";
 import { Holds } from "../support/holds.ts";
 import { leavesBehind, leftBehind } from "../support/left-behind.ts";
 import { scenario } from "../support/scenario.ts";
-import { eventually, throughStorm } from "../support/storm.ts";
+import { calmMs, eventually, throughStorm } from "../support/storm.ts";
 
 const names = ["a", "b", "c"];
 
@@ -28,6 +29,45 @@ scenario(
     }
     await throughStorm(world);
     await eventually(world, () => holds.assertTurnOf(names));
+    isOver = true;
+    await leavesBehind(world, zookeeper);
+    assert.deepEqual(holds.clashes(), []);
+    holds.assertOrder();
+  },
+);
+
+scenario(
+  "runTimeoutMs frees the mutex of a hung callback, whose later fenced writes are rejected",
+  10,
+  async (world) => {
+    const zookeeper = world.ensemble(quick);
+    const holds = new Holds(world);
+    let isOver = false;
+    let timeouts = 0;
+    for (const name of names) {
+      world.process(name, async () => {
+        await using client = await connected(zookeeper);
+        const mutex = new Mutex(client, "/lock");
+        while (!isOver) {
+          let held: Lease | undefined;
+          const callback = async (lease: Lease): Promise<void> => {
+            held = lease;
+            await holds.act(name, lease);
+            if (timeouts === 0 || (world.now < calmMs && Math.random() < 0.2)) await new Promise(() => {});
+          };
+          await mutex.run(callback, { runTimeoutMs: 500 }).catch(async (error: QuorateError) => {
+            if (error.code === "TIMEOUT" && error.op === "run") timeouts++;
+            else if (error.code !== "LEASE_LOST") throw error;
+            await assert.rejects(async () => held?.transaction().create("/late").commit(), { code: "LEASE_LOST" });
+          });
+        }
+      });
+    }
+    await throughStorm(world);
+    await eventually(world, () => {
+      assert.ok(timeouts > 0, "no callback timed out");
+      holds.assertTurnOf(names);
+    });
     isOver = true;
     await leavesBehind(world, zookeeper);
     assert.deepEqual(holds.clashes(), []);

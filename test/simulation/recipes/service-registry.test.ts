@@ -46,6 +46,41 @@ scenario("discover() converges to exactly the registered instances, with their l
   await leavesBehind(world, zookeeper);
 });
 
+scenario("a health check changes a registration only after its threshold of consecutive results", 10, async (world) => {
+  const zookeeper = world.ensemble(quick);
+  /** The results that each instance's check repeats. */
+  const results = {
+    blips: [true, true, false, false],
+    flaps: [true, false],
+    fails: [true, true, false, false, false],
+  };
+  for (const [id, pattern] of Object.entries(results)) {
+    world.process(id, async () => {
+      const client = await connected(zookeeper);
+      let checks = 0;
+      const check = (): boolean | undefined =>
+        id === "fails" && world.now >= storm.until ? false : pattern[checks++ % pattern.length];
+      const healthCheck = { check, intervalMs: 200, failureThreshold: 3, successThreshold: 2 };
+      await new ServiceRegistry(client).register({ name: "orders", id, address: id, healthCheck });
+      await new Promise(() => {});
+    });
+  }
+  const entries = (): [string, bigint][] =>
+    [...(zookeeper.leader?.state.tree.nodes ?? [])]
+      .filter(([path]) => path.includes("/orders/"))
+      .map(([path, { czxid }]) => [path, czxid]);
+  await throughStorm(world);
+  await eventually(world, async () => {
+    const before = entries();
+    assert.deepEqual(
+      before.map(([path]) => path),
+      ["/services/orders/blips"],
+    );
+    await world.run("2s");
+    assert.deepEqual(entries(), before);
+  });
+});
+
 scenario("discover() converges for a large service whose entries are deleted and recreated", 10, async (world) => {
   const zookeeper = world.ensemble({ ...quick, version: Math.random() < 0.3 ? "3.5.10" : "3.9.3" });
   const client = await connected(zookeeper);

@@ -32,6 +32,22 @@ export const registryScenarios: readonly Scenario[] = [
   registered("DYNAMIC"),
   registered("STATIC"),
   {
+    name: "ServiceRegistry with the thresholds of a health check",
+    deletes: /^\/services\/orders\/./,
+    start({ client, other, waits, cleans, defer, until }) {
+      const registry = new ServiceRegistry(client, { basePath: "/services" });
+      return async () => {
+        let isHealthy = true;
+        const healthCheck = { check: () => isHealthy, intervalMs: 50, failureThreshold: 3, successThreshold: 2 };
+        const registration = await waits((call) => registry.register({ ...instance, healthCheck, ...call }));
+        defer(() => cleans(() => registration.close()));
+        for (isHealthy of [false, true]) {
+          await until(async () => ((await textAt(other, registration.instance.path)) !== undefined) === isHealthy);
+        }
+      };
+    },
+  },
+  {
     name: "ServiceRegistry with a PERMANENT registration",
     keeps: /^\/services\/orders\/one$/,
     start({ client, waits, cleans, leaves }) {
