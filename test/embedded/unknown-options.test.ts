@@ -187,6 +187,14 @@ test("reads and locks accept the options of a write, and delete() accepts those 
   expect(await client.exists("/passed-on")).toBeUndefined();
 });
 
+test("a lock's callback can pass on options with runTimeoutMs, which acquire() still rejects", async () => {
+  const options = { timeoutMs: 30_000, runTimeoutMs: 30_000 };
+  const mutex = new Mutex(client, "/timed-lock");
+  await mutex.run((lease) => lease.transaction().create("/timed").commit(options), options);
+  expect(await client.exists("/timed", options)).toBeDefined();
+  await expect(mutex.acquire(options)).rejects.toThrow('has no option "runTimeoutMs"');
+});
+
 test("set() accepts the options object that create() has used, but never one with another write's condition", async () => {
   const creating = { timeoutMs: 30_000, acl: openAcl };
   await client.create("/used", "1", creating);

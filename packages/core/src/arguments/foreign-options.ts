@@ -75,6 +75,7 @@ export const safetyOptions: ReadonlyMap<string, SafetyOption> = new Map([
   ["protected", znodeProperty(isTrue)],
   ["healthCheck", znodeProperty(() => false)],
   ["quorum", { isIrrelevantTo: (op) => plainWrites.has(op), matches: isTrue }],
+  ["runTimeoutMs", { isIrrelevantTo: (op) => !acquisitions.has(op), matches: () => false }],
   ["id", { isIrrelevantTo: (op) => !accumulations.has(op), matches: () => false }],
 ]);
 

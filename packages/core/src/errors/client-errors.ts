@@ -107,6 +107,7 @@ export interface ConnectAttempt {
  * - `version`, `ifVersion`, `fromConfig` and `with`, in every write
  * - `acl`, `mode`, `ttlMs`, `protected` and `healthCheck`, in every write except a delete, and in every wait for a
  *   lease
+ * - `runTimeoutMs`, in every wait for a lease
  * - `quorum`, in every call except the client's own writes
  * - `id`, in a queue's `put()` and a counter's additions
  *
