@@ -1,5 +1,6 @@
 import {
   type Client,
+  InvalidArgumentError,
   type Lease,
   LeaseLostError,
   type Session,
@@ -10,6 +11,7 @@ import {
 import {
   checkClient,
   checkObject,
+  checkOptions,
   cleanupTimeoutMs,
   defineOptions,
   isPlainObject,
@@ -135,7 +137,17 @@ export abstract class Lock<Options extends CallOptions = CallOptions, Held exten
   }
 
   async #run<T>(callback: (lease: Held) => Promise<T> | T, options: Options): Promise<T> {
-    const lease = await this.acquire(options);
+    let lease: Held;
+    try {
+      lease = await this.acquire(options);
+    } catch (error) {
+      if (error instanceof InvalidArgumentError && error.op === "acquire") {
+        // For a misspelled `runTimeoutMs`, the error of `acquire()` would suggest `timeoutMs`.
+        const names = { ...this.#optionNames.names, runTimeoutMs: true } as const;
+        checkOptions(options, { ...this.#optionNames, names }, { op: "run", path: this.path });
+      }
+      throw error;
+    }
     try {
       const result = await untilGraceEnds(lease, callback(lease));
       lease.assertHeld();

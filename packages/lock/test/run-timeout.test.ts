@@ -1,4 +1,4 @@
-import { type Client, type Lease } from "@quorate/core";
+import { type Client, InvalidArgumentError, type Lease } from "@quorate/core";
 import { describe, expect, it, vi } from "vitest";
 import { trackSettled } from "../../../test/support/fake/turns.ts";
 import type { ZnodeTree } from "../../../test/support/fake/znode-tree.ts";
@@ -89,6 +89,17 @@ describe.each<[string, (client: Client) => Pick<Lock, "run">]>([
     expect([errors, holders()]).toMatchObject([[timeout], []]);
   });
 
+  it("makes drain() wait until the server has confirmed the release", async () => {
+    let stop!: () => void;
+    await start(create(a.client), () => new Promise<void>((resolve) => (stop = resolve)));
+    await advance(runTimeoutMs);
+    const draining = a.client.drain().then(holders);
+    stop();
+    await vi.advanceTimersByTimeAsync(1);
+    await advance(1);
+    expect(await draining).toEqual([]);
+  });
+
   it("returns the result of a callback that ends in time", async () => {
     const running = create(a.client).run((lease) => lease.transaction().create("/done").commit(), { runTimeoutMs });
     await serveAll(a);
@@ -177,6 +188,19 @@ describe("run() with runTimeoutMs", () => {
     const running = mutexOf(a).run(hang, { runTimeoutMs: value as number });
     await expect(running).rejects.toThrow("runTimeoutMs must be");
     expect(a.session.open).toEqual([]);
+  });
+
+  it("is suggested for a misspelling, instead of timeoutMs", async () => {
+    const running = mutexOf(a).run(hang, { runTimeoutMS: 1 } as object);
+    await expect(running).rejects.toThrow('run has no option "runTimeoutMS": did you mean runTimeoutMs?');
+  });
+
+  it("keeps the error of a subclass whose acquire() has an option of its own", async () => {
+    const error = new InvalidArgumentError("tenant must be a string, got 1", { op: "checkTenant" });
+    class TenantMutex extends Mutex {
+      override acquire = (): Promise<Lease> => Promise.reject(error);
+    }
+    await expect(new TenantMutex(a.client, "/l").run(hang, { tenant: 1 } as object)).rejects.toBe(error);
   });
 
   it("accepts Infinity", async () => {

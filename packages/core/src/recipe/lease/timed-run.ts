@@ -27,8 +27,8 @@ interface TimedRunOptions {
 const localGraceMs = 1_000;
 
 /**
- * Calls `callback` with a view of `lease` that ends after `runTimeoutMs`. Settles when the caller has to release
- * `lease`: with the callback's result, or after a timeout and the grace period with the error of `onTimeout`.
+ * Calls `callback` with a view of `lease` that ends after `runTimeoutMs`. Settles as the callback does, if it ends in
+ * time. Otherwise it releases `lease` after the grace period, and rejects with the error of `onTimeout`.
  */
 export async function runWithTimeout<Held extends Lease, T>(
   lease: Held,
@@ -62,6 +62,7 @@ export async function runWithTimeout<Held extends Lease, T>(
   }
   timed.detach();
   run.abandoned.abort(error);
+  await lease[Symbol.asyncDispose]();
   untrack?.();
   throw error;
 }
