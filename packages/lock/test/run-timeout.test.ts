@@ -153,10 +153,12 @@ describe("run() with runTimeoutMs", () => {
   });
 
   it("does not keep the process alive after close()", async () => {
-    const setTimer = vi.spyOn(globalThis, "setTimeout");
+    // With vi.spyOn(), a later restoreAllMocks() would reinstall the fake setTimeout for other test files.
+    const setTimer = vi.fn(setTimeout);
+    vi.stubGlobal("setTimeout", setTimer);
     const { errors } = await start(mutexOf(a));
     const timer = setTimer.mock.results[setTimer.mock.calls.findIndex(([, ms]) => ms === runTimeoutMs)]?.value;
-    setTimer.mockRestore();
+    vi.unstubAllGlobals();
     expect(timer.hasRef()).toBe(true);
     await a.client.close();
     expect(timer.hasRef()).toBe(false);
