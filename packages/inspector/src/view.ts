@@ -430,3 +430,11 @@ export type Change =
       readonly shown?: ShownSchedule;
     }
   | { readonly do: "set-enabled"; readonly path: string; readonly enabled: boolean; readonly shown?: ShownInstance };
+
+/** The error in the response to a failed request. */
+export interface ErrorBody {
+  readonly code: string;
+  readonly message: string;
+  /** Set if a change may have been applied, or was applied to some of its items. */
+  readonly outcome?: "unknown" | "partial";
+}

@@ -1,5 +1,7 @@
 import { QuorateError } from "@quorate/core";
-import { messageOf } from "@quorate/core/internal";
+import { hasUnknownOutcome, messageOf } from "@quorate/core/internal";
+import { PartialChangeError } from "../inspection/changes/change-refused-error.ts";
+import type { ErrorBody } from "../view.ts";
 
 /** An invalid or forbidden request. */
 export class HttpError extends Error {
@@ -37,7 +39,8 @@ export function statusOf(error: unknown): number {
   return (QuorateError.isQuorateError(error) ? statuses[error.code] : undefined) ?? 500;
 }
 
-export function errorBodyOf(error: unknown): { readonly code: string; readonly message: string } {
+export function errorBodyOf(error: unknown): ErrorBody {
   const isKnown = error instanceof HttpError || QuorateError.isQuorateError(error);
-  return { code: isKnown ? error.code : "FAILED", message: messageOf(error) };
+  const outcome = error instanceof PartialChangeError ? "partial" : hasUnknownOutcome(error) ? "unknown" : undefined;
+  return { code: isKnown ? error.code : "FAILED", message: messageOf(error), ...(outcome && { outcome }) };
 }

@@ -1,6 +1,7 @@
 /** Parts of the inspector that the `quorate` command also uses. They may change in any release. */
 
 export * from "../deprecated.ts";
+export { jobIdIn } from "../job-id.ts";
 export type { ConfigFormat, Item, Problem } from "../view.ts";
 export { type Checked, checkTree } from "./diagnosis/check-tree.ts";
 export { serverProblems } from "./diagnosis/diagnose.ts";

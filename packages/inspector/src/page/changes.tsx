@@ -3,7 +3,7 @@ import type { ComponentChildren, JSX } from "preact";
 import { useEffect, useRef } from "preact/hooks";
 import type { Change } from "../view.ts";
 import { isStale } from "./feed.ts";
-import { ConflictError, server } from "./server.ts";
+import { ConflictError, describeFailedChange, server } from "./server.ts";
 import { allowChanges } from "./state.ts";
 
 /** A change and the text of its confirmation dialog. */
@@ -127,7 +127,7 @@ function Dialog({ about }: { readonly about: Confirmation }): JSX.Element {
       isBusy.value = false;
       cancel.current?.focus();
       // The user may have closed the dialog while the request was in flight.
-      if (dialog.current?.open !== true) notice.value = `Failed: ${failure.value.message}`;
+      if (dialog.current?.open !== true) notice.value = describeFailedChange(failure.value);
     }
   };
 
@@ -138,7 +138,7 @@ function Dialog({ about }: { readonly about: Confirmation }): JSX.Element {
       {details}
       {failure.value !== undefined && (
         <p class="trouble" role="alert">
-          {isConflict ? "Not applied, because the state has changed" : "Failed"}: {failure.value.message}
+          {describeFailedChange(failure.value)}
         </p>
       )}
       {isStale.value && (

@@ -1,11 +1,28 @@
-import type { Change, ConfigVersion, SearchResult, TreePage, ZnodeView } from "../view.ts";
+import type { Change, ConfigVersion, ErrorBody, SearchResult, TreePage, ZnodeView } from "../view.ts";
 
 interface Failed {
-  readonly error: { readonly code: string; readonly message: string };
+  readonly error: ErrorBody;
 }
 
 /** The inspector wrote nothing, because the state differs from the one that the page showed. */
 export class ConflictError extends Error {}
+
+class RequestError extends Error {
+  readonly outcome: ErrorBody["outcome"];
+
+  constructor(message: string, outcome: ErrorBody["outcome"]) {
+    super(message);
+    this.outcome = outcome;
+  }
+}
+
+/** States the outcome of a change that ended with this error. */
+export function describeFailedChange(error: Error): string {
+  if (error instanceof ConflictError) return `Not applied, because the state has changed: ${error.message}`;
+  const outcome = error instanceof RequestError ? error.outcome : undefined;
+  if (outcome === "unknown") return `Outcome unknown: ${error.message}. Check the state before you retry.`;
+  return `${outcome === "partial" ? "Partly applied" : "Failed"}: ${error.message}`;
+}
 
 export const server = {
   tree: (path: string, after?: string): Promise<TreePage> =>
@@ -28,10 +45,13 @@ function addressOf(name: string, query: Readonly<Record<string, string>>): strin
 
 async function fetchJson<Body>(address: string, options?: RequestInit): Promise<Body> {
   const response = await fetch(address, options).catch(() => undefined);
-  if (response === undefined) throw new Error("the inspector is not responding");
+  if (response === undefined) throw new RequestError("the inspector is not responding", "unknown");
   const body = (await response.json().catch(() => undefined)) as Body | Failed | undefined;
   if (response.ok && body !== undefined) return body as Body;
   const error = (body as Failed | undefined)?.error;
   if (error?.code === "BAD_VERSION") throw new ConflictError(error.message);
-  throw new Error(error?.message ?? `the inspector responded with status ${response.status}`);
+  if (error !== undefined) throw new RequestError(error.message, error.outcome);
+  // A proxy may have given up on a request that the inspector has completed.
+  const isRejected = response.status >= 400 && response.status < 500;
+  throw new RequestError(`the inspector responded with status ${response.status}`, isRejected ? undefined : "unknown");
 }

@@ -1,9 +1,10 @@
 import type { Client } from "@quorate/core";
 import { Schedule } from "@quorate/schedule";
 import { Queue } from "@quorate/sync";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { useClient } from "../../../../test/support/use-server.ts";
+import { errorBodyOf } from "../../src/http/http-error.ts";
 import { Inspection } from "../../src/inspection/inspection.ts";
 import type { Change, QueueItem } from "../../src/view.ts";
 import { Reader } from "./support/reader.ts";
@@ -133,4 +134,31 @@ test("trigger-schedule and pause-schedule reject if the schedule differs from th
   await expect(inspection.change({ ...pause, shown: { timetable: "every 1s" } })).rejects.toMatchObject(conflict);
   await inspection.change(pause);
   await expect(inspection.change(pause)).rejects.toMatchObject(conflict);
+});
+
+test("search() finds an item of an earlier release by its job id", async () => {
+  await client.create("/earlier/items/q0-0000000007", "1", { parents: true });
+  const jobId = (await queueAt("/earlier").list())[0]?.jobId ?? "";
+  await eventually(async () =>
+    expect((await inspection.search(jobId)).paths).toEqual(["/earlier/items/q0-0000000007"]),
+  );
+});
+
+test("the error of a retry that moved only some dead letters has the outcome partial", async () => {
+  for (const data of ["1", "2"]) await fail(queueAt("/partial"), data, "broken", "key");
+  await withFailed("/partial", 2);
+  const body = await inspection.change({ do: "retry-failed-items", path: "/partial" }).catch(errorBodyOf);
+  expect(body).toMatchObject({ code: "CHANGE_REFUSED", outcome: "partial" });
+});
+
+test("change() reports a discarded item as discarded if the dead letters are unreadable afterwards", async () => {
+  await fail(queueAt("/closed"), "1");
+  const item = (await withFailed("/closed", 1)).failed[0]?.item ?? "";
+  const remove = client.delete.bind(client);
+  using _spy = vi.spyOn(client, "delete").mockImplementationOnce(async (...args) => {
+    await remove(...args);
+    await client.setAcl("/closed/failed", [{ perms: 2, id: { scheme: "world", id: "anyone" } }]);
+  });
+  await inspection.change({ do: "discard-failed-item", path: "/closed", item });
+  await expect(client.children("/closed/failed")).rejects.toMatchObject({ code: "NO_AUTH" });
 });

@@ -155,13 +155,10 @@ function setEnabled(
         now?.enabled === shown.enabled;
       if (!isAsShown) throw conflict(context.op, path, "the instance was changed or restarted in the meantime");
     }
-    const result = await compareAndSet(
-      client,
-      path,
-      base,
-      Buffer.from(entryWithEnabled(path, base.data, enabled)),
-      inner,
-    );
+    const result = await compareAndSet(client, path, base, Buffer.from(entryWithEnabled(path, base.data, enabled)), {
+      ...inner,
+      isIdempotent: true,
+    });
     if (result.kind !== "written") throw new BadVersionError(ErrorCode.BAD_VERSION, context);
   });
 }

@@ -1,10 +1,10 @@
 import { type Client, NodeExistsError, NoNodeError } from "@quorate/core";
-import { joinPath, messageOf, quorumRead } from "@quorate/core/internal";
+import { hasUnknownOutcome, hex, joinPath, messageOf, quorumRead } from "@quorate/core/internal";
 import { type CallOptions, ignoreNoNode } from "@quorate/core/recipe";
 import { type FailedItems, parseItemName, Queue } from "@quorate/sync";
 import { deadLettersIn } from "../layouts/dead-letters.ts";
 import type { ZnodeTree } from "../layouts/layout.ts";
-import { ChangeRefusedError } from "./change-refused-error.ts";
+import { ChangeRefusedError, PartialChangeError } from "./change-refused-error.ts";
 import { conflict } from "./conflict.ts";
 
 /** A retry reads the item's payload, which may have 1 MB. */
@@ -29,12 +29,15 @@ export function deadLettersOf(client: Client, path: string): FailedItems<unknown
 export async function discardOne(context: QueueContext, path: string, id: string, options: CallOptions): Promise<void> {
   const { client } = context;
   const op = "discard-failed-item";
-  const [name = id] = id.split("@");
+  const [name = id, czxid] = id.split("@");
   const isListed = (await namesIn(client, path, options)).has(name);
+  // A name without a token can repeat.
+  const stat =
+    isListed && czxid !== undefined ? await client.exists(joinPath(path, `failed/${name}`), options) : undefined;
+  if (stat !== undefined && hex(stat.czxid) !== czxid) throw conflict(op, path, "another item has its name by now");
   // Also validates the id.
   await deadLettersOf(client, path).delete(id, options);
   if (!isListed) throw conflict(op, path, "the item was already retried or discarded");
-  if ((await namesIn(client, path, options)).has(name)) throw conflict(op, path, "another item has its name by now");
 }
 
 /** @throws ChangeRefusedError after the other items were retried, if an item's key is taken */
@@ -108,13 +111,19 @@ async function applyToEach(
     await Promise.all(items.slice(start, start + concurrentItems).map((item) => apply(item).then(() => done++, count)));
   }
   if (done === items.length) return;
-  const [cause] = errors;
+  const unknown = errors.filter(hasUnknownOutcome);
+  const [cause] = [...unknown, ...errors];
   if (cause !== undefined && done === 0) throw cause;
   const parts = [
     `${done} ${verb}`,
     taken > 0 && `${taken} skipped: the queue has another item with the same key`,
     gone > 0 && `${gone} already gone`,
+    unknown.length > 0 && `${unknown.length} with an unknown outcome`,
     cause !== undefined && `stopped by an error: ${messageOf(cause)}`,
   ];
-  throw new ChangeRefusedError(parts.filter(Boolean).join(", "), { op, path, ...(cause !== undefined && { cause }) });
+  throw new (done > 0 ? PartialChangeError : ChangeRefusedError)(parts.filter(Boolean).join(", "), {
+    op,
+    path,
+    ...(cause !== undefined && { cause }),
+  });
 }

@@ -1,4 +1,7 @@
+import type { CachedNode } from "@quorate/core";
 import { joinPath } from "@quorate/core/internal";
+import { jobIdOf, parseItemName } from "@quorate/sync";
+import { jobIdIn } from "../../job-id.ts";
 import type { SearchResult, TreePage } from "../../view.ts";
 import type { ZnodeTree } from "../layouts/layout.ts";
 
@@ -22,13 +25,17 @@ export function treePage(tree: ZnodeTree, path: string, after: string | undefine
   return { path, children, ...(names.length > pageSize && last !== undefined && { next: last }) };
 }
 
-/** The first 200 paths whose last component contains `text`, ignoring case. */
-export function search(znodes: Iterable<readonly [string, unknown]>, text: string): SearchResult {
+/** The first 200 paths whose last component contains `text`, ignoring case, or that are queue items with this job id. */
+export function search(znodes: Iterable<readonly [string, CachedNode]>, text: string): SearchResult {
   const wanted = text.toLowerCase();
   const found: string[] = [];
-  for (const [path] of znodes) {
+  const isJobId = jobIdIn(wanted) === wanted;
+  for (const [path, { stat }] of znodes) {
     const name = path.slice(path.lastIndexOf("/") + 1);
-    if (path.length <= maxNameLength && name !== "" && name.toLowerCase().includes(wanted)) found.push(path);
+    if (path.length > maxNameLength || name === "") continue;
+    // The name of an item of an earlier release does not contain its job id.
+    const item = isJobId ? parseItemName(name) : undefined;
+    if (name.toLowerCase().includes(wanted) || (item !== undefined && jobIdOf(item, stat) === wanted)) found.push(path);
   }
   const inOrder = found.map((path) => path.replaceAll("/", "\0")).sort();
   return {

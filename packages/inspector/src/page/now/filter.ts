@@ -1,15 +1,53 @@
-import { computed, type ReadonlySignal } from "@preact/signals";
+import { computed, effect, type ReadonlySignal, signal } from "@preact/signals";
+import { jobIdIn } from "../../job-id.ts";
 import type { Item, Problem } from "../../view.ts";
-import { type Parameter, parameter, search } from "../route.ts";
+import { type Parameter, parameter, route, search } from "../route.ts";
+import { server } from "../server.ts";
 import { itemOf } from "../state.ts";
 import { problemsOf } from "./problems.ts";
 
 export const onlyProblems: Parameter = parameter("problems");
 
-const wanted: ReadonlySignal<string> = computed(() => search.text.value.trim().toLowerCase());
+const typed: ReadonlySignal<string> = computed(() => search.text.value.trim().toLowerCase());
+
+/** The job that the filter names, as the text to search for. An item's id changes when it moves; its job id does not. */
+const wantedJob: ReadonlySignal<string | undefined> = computed(() => {
+  const id = typed.value.replace(/^(?:job|item) +/, "");
+  return jobIdIn(id) ?? /^(q-?\d+-[-\dta]*\d{9})(?:@0x[\da-f]+)?$/.exec(id)?.[1];
+});
+
+const wanted: ReadonlySignal<string> = computed(() => wantedJob.value ?? typed.value);
+
+/** The znodes of the wanted job. The page has only counts of ready and delayed items, and of older dead letters. */
+const jobPaths = signal<readonly string[]>([]);
+
+effect(() => {
+  const job = route.value.view === "now" ? wantedJob.value : undefined;
+  jobPaths.value = [];
+  if (job === undefined) return;
+  server.search(job).then(
+    ({ paths }) => {
+      if (wantedJob.value === job) jobPaths.value = paths;
+    },
+    // The page reports an outage itself.
+    () => {},
+  );
+});
+
+/** The znodes of the wanted job in this queue. */
+export function jobPathsIn(queue: string): readonly string[] {
+  return jobPaths.value.filter(
+    (path) => /^(.*)\/(?:items|failed)\/[^/]+$/.exec(path)?.[1] === queue.replace(/^\/$/, ""),
+  );
+}
+
+export function isWantedJob({ item, jobId }: { readonly item: string; readonly jobId?: string }): boolean {
+  return wantedJob.value !== undefined && textOf([item, jobId]).includes(wantedJob.value);
+}
 
 export function rowMatches(item: Item): boolean {
   if (onlyProblems.text.value !== "" && problemsOf(item).length === 0) return false;
+  if (item.kind === "queue" && jobPathsIn(item.path).length > 0) return true;
   return wanted.value === "" || textOf([item, problemsOf(item).map(({ message }) => message)]).includes(wanted.value);
 }
 

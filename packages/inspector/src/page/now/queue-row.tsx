@@ -5,6 +5,7 @@ import { counted, formatBytes } from "../format.ts";
 import { Age, Fold, ParticipantChip } from "../parts.tsx";
 import { linkTo } from "../route.ts";
 import { allowChanges } from "../state.ts";
+import { isWantedJob, jobPathsIn } from "./filter.ts";
 import { UserText } from "./user-text.tsx";
 
 const shownFailures = 5;
@@ -36,14 +37,25 @@ export function QueueRow({ item }: { readonly item: QueueItem }): JSX.Element {
       {total > 0 && (
         <p class="line">
           <span class="muted">{claimed.length === 0 ? "none claimed" : "claimed by"}</span>
-          {claimed.slice(0, shownFailures).map((claim) => (
-            <ParticipantChip key={claim.path} party={claim} as="holds">
-              <Age since={claim.sinceMs} />
-              <JobId of={claim} />
-            </ParticipantChip>
-          ))}
+          {claimed
+            .filter((claim, index) => index < shownFailures || isWantedJob(claim))
+            .map((claim) => (
+              <ParticipantChip key={claim.path} party={claim} as="holds">
+                <Age since={claim.sinceMs} />
+                <JobId of={claim} />
+              </ParticipantChip>
+            ))}
         </p>
       )}
+      {![...claimed, ...failed].some(isWantedJob) &&
+        jobPathsIn(path).map((found) => (
+          <p key={found} class="line">
+            <span class="muted">found</span>
+            <a class="path" href={linkTo("tree", found)}>
+              {found}
+            </a>
+          </p>
+        ))}
       <AllFailuresActions item={item} />
       {failed.length > 0 && (
         <Fold
@@ -52,6 +64,7 @@ export function QueueRow({ item }: { readonly item: QueueItem }): JSX.Element {
           first={shownFailures}
           as="failures"
           unlisted={failedCount - failed.length}
+          isPinned={isWantedJob}
         />
       )}
     </div>
