@@ -1,5 +1,6 @@
 import type { Client } from "@quorate/core";
 import { hasUnknownOutcome } from "@quorate/core/internal";
+import type { CallOptions } from "@quorate/core/recipe";
 import { Command } from "commander";
 import { addConnectionOptions, addOutputOptions } from "./common-options.ts";
 import { type ConnectionOptions, withClient } from "./connection.ts";
@@ -125,7 +126,7 @@ export function addExamples(command: Command, examples: readonly Example[]): Com
 }
 
 /**
- * Awaits a write that is not safe to retry. If the response is lost, fails with the "outcome unknown" exit status.
+ * Awaits a write. If the response is lost, fails with the "outcome unknown" exit status.
  *
  * @param question completes the message, such as `whether it was added`
  * @throws CommandError
@@ -137,4 +138,26 @@ export async function awaitWrite<T>(writing: Promise<T>, question: string): Prom
     if (!hasUnknownOutcome(error)) throw error;
     throw new CommandError(`${messageOf(error)}; unknown ${question}`, ExitStatus.unknown, { cause: error });
   }
+}
+
+const optionalReadTimeoutMs = 2_000;
+
+/**
+ * Runs a read that only adds detail to the report of a write. Resolves with undefined if the read fails or takes long:
+ * its error would make the write look failed.
+ */
+export function optionalRead<T>(
+  { signal }: Pick<Run, "signal">,
+  read: (options: CallOptions) => Promise<T>,
+): Promise<T | undefined> {
+  return read({ signal, timeoutMs: optionalReadTimeoutMs }).catch(() => undefined);
+}
+
+/** Adds the part that was applied to the error of a command with several writes. Keeps the code and the exit status. */
+export function withProgress({ out, signal }: Run, error: unknown, progress: string): CommandError {
+  const isCommand = error instanceof CommandError;
+  const status = isCommand ? error.status : statusOfError(error);
+  // The error of an interrupted command is printed only if the outcome is unknown.
+  if (signal.aborted && status !== ExitStatus.unknown) out.warn(progress);
+  return new CommandError(`${messageOf(error)}; ${progress}`, status, { cause: isCommand ? error.cause : error });
 }

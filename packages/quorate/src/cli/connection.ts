@@ -61,7 +61,7 @@ export async function withClient<T>(
   try {
     const result = await callback(client);
     // A watching command returns without an error when the session is lost, so check for that here.
-    if (shell !== undefined) client.session.signal.throwIfAborted();
+    if (shell !== undefined && !out.hasApplied) client.session.signal.throwIfAborted();
     return result;
   } catch (error) {
     const { code, path } = error as { readonly code?: unknown; readonly path?: unknown };

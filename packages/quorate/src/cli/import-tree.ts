@@ -2,7 +2,7 @@ import { type Client, NodeExistsError } from "@quorate/core";
 import { hasUnknownOutcome, joinPath, nodeName, parentPath } from "@quorate/core/internal";
 import { parseAclEntry } from "./acl-text.ts";
 import { defaultAuthor } from "./author.ts";
-import { CommandError, codeOf, statusOfError } from "./exit-status.ts";
+import { CommandError, ExitStatus, statusOfError } from "./exit-status.ts";
 import { dataOf, type ExportedTree } from "./export-format.ts";
 import {
   configOf,
@@ -59,9 +59,10 @@ export async function importNodes(
     await continueNumbering(client, created, options);
   } catch (cause) {
     const progress = describeProgress(written, unknown);
-    // The error of an interrupted command is not printed.
-    if (signal.aborted) warn(progress);
-    throw new CommandError(`${messageOf(cause)}; ${progress}`, statusOfError(cause), { cause });
+    // The error of an interrupted command is printed only if the outcome is unknown.
+    if (signal.aborted && unknown.length === 0) warn(progress);
+    const status = unknown.length > 0 ? ExitStatus.unknown : statusOfError(cause);
+    throw new CommandError(`${messageOf(cause)}; ${progress}`, status, { cause });
   }
   return steps.map(({ done, path }) => ({ done, path }));
 }
@@ -122,6 +123,17 @@ const contenderName = /^_c_.*\d{10}$|__r?lock__\d{10}$/;
  */
 async function continueNumbering(client: Client, created: readonly string[], options: Options): Promise<void> {
   const { dryRun, signal, warn } = options;
+  let isUnreachable = false;
+  // All znodes are written by now, so a failure is only a warning.
+  const attempt = async (step: () => Promise<boolean>): Promise<boolean> => {
+    try {
+      return !isUnreachable && (await step());
+    } catch (error) {
+      if (signal.aborted) throw error;
+      isUnreachable = statusOfError(error) === ExitStatus.unreachable || statusOfError(error) === ExitStatus.timeout;
+      return false;
+    }
+  };
   const contender = created.find((path) => contenderName.test(nodeName(path)));
   if (contender !== undefined) {
     warn(
@@ -130,7 +142,7 @@ async function continueNumbering(client: Client, created: readonly string[], opt
   }
   for (const [parent, next] of nextSequenceNumbers(created)) {
     const isContinued =
-      dryRun === true ? next <= maxSteps : await advanceCounter(client, parent, next, signal).catch(falseIfRejected);
+      dryRun === true ? next <= maxSteps : await attempt(() => advanceCounter(client, parent, next, signal));
     if (isContinued) continue;
     warn(
       `the sequence counter of ${safeLine(parent)} restarts below ${next}: new sequential znodes will sort before imported ones, and may fail with NODE_EXISTS`,
@@ -140,7 +152,7 @@ async function continueNumbering(client: Client, created: readonly string[], opt
   if (configs.length === 0) return;
   const { restoreConfigVersion } = await import("@quorate/config");
   for (const path of configs) {
-    if (await restoreConfigVersion(client, path, { signal }).catch(falseIfRejected)) continue;
+    if (await attempt(() => restoreConfigVersion(client, path, { signal }))) continue;
     warn(`the version of ${safeLine(path)} restarts below the numbers in its history`);
   }
 }
@@ -174,10 +186,4 @@ async function advanceCounter(client: Client, parent: string, next: number, sign
     await transaction.commit({ signal });
   }
   return true;
-}
-
-/** The import still succeeds if an ACL, a quota or a concurrent writer prevents this step. */
-function falseIfRejected(error: unknown): false {
-  if (["NO_AUTH", "BAD_VERSION", "NODE_EXISTS", "QUOTA_EXCEEDED"].includes(codeOf(error) ?? "")) return false;
-  throw error;
 }

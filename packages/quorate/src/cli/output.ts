@@ -18,6 +18,7 @@ export class Output {
   readonly colors: Colors;
   readonly #isQuiet: boolean;
   readonly #progress: Progress | undefined;
+  #hasApplied = false;
 
   constructor({ json = false, quiet = false }: { readonly json?: boolean; readonly quiet?: boolean } = {}) {
     this.isJson = json;
@@ -85,6 +86,16 @@ export class Output {
   /** Prints a question to stderr without a newline, even with `--quiet`. */
   prompt(text: string): void {
     this.#writeStderr(text);
+  }
+
+  /** Like `result()`, for a command whose writes are complete. A later session loss no longer fails the command. */
+  applied(...result: Parameters<Output["result"]>): void {
+    this.#hasApplied = true;
+    this.result(...result);
+  }
+
+  get hasApplied(): boolean {
+    return this.#hasApplied;
   }
 
   failure(error: unknown): void {

@@ -1,5 +1,6 @@
+import type { NodeAcl } from "@quorate/core";
 import type { Command } from "commander";
-import { serverCommand, setConnectedAction } from "../cli/command.ts";
+import { awaitWrite, optionalRead, serverCommand, setConnectedAction } from "../cli/command.ts";
 import { parseVersion } from "../cli/option-values.ts";
 import { safeLine } from "../cli/safe-text.ts";
 
@@ -27,16 +28,21 @@ export function acl(): Command {
         .option("--set <acl>", "replace the ACL")
         .option("--version <number>", "replace only if the ACL version matches", parseVersion),
   );
-  return setConnectedAction<[string], Options>(command, async ({ client, out, signal }, [path], options) => {
+  return setConnectedAction<[string], Options>(command, async (run, [path], { set, version }) => {
+    const { client, out, signal } = run;
     const { aclText, parseAcl } = await import("../cli/acl-text.ts");
-    const { set, version } = options;
-    if (set !== undefined) {
-      await client.setAcl(path, parseAcl(set), { signal, ...(version === undefined ? {} : { version }) });
-    }
-    const { acl: entries, stat } = await client.getAcl(path, { signal });
-    const texts = entries.map(aclText);
-    out.result({ path, acl: texts, version: stat.aversion }, () => {
-      for (const text of texts) out.line(safeLine(text));
-    });
+    const resultOf = ({ acl: entries, stat }: NodeAcl): [object, () => void] => {
+      const texts = entries.map(aclText);
+      return [{ path, acl: texts, version: stat.aversion }, () => out.line(texts.map(safeLine).join("\n"))];
+    };
+    if (set === undefined) return out.result(...resultOf(await client.getAcl(path, { signal })));
+    const entries = parseAcl(set);
+    const setting = client.setAcl(path, entries, { signal, ...(version === undefined ? {} : { version }) });
+    const stat = await awaitWrite(setting, "whether the ACL was replaced");
+    // Only the server knows the identities that `creator` stands for. The new ACL may forbid this read.
+    const stored = await optionalRead(run, (options) => client.getAcl(path, options));
+    const isSame = stored?.stat.czxid === stat.czxid && stored.stat.aversion === stat.aversion;
+    out.applied(...resultOf(isSame ? stored : { acl: entries, stat }));
+    if (stored === undefined && !out.isJson) out.note("the ACL was replaced, but could not be read back");
   });
 }

@@ -124,7 +124,7 @@ async function openCounter({ client }: Connected, path: string, { layout }: Opti
 }
 
 function printChange({ out }: Run, path: string, { before, after, version }: CounterChange): void {
-  out.result({ path, before, after, version }, () => out.line(String(after)));
+  out.applied({ path, before, after, version }, () => out.line(String(after)));
 }
 
 /** @throws commander's InvalidArgumentError */

@@ -1,7 +1,7 @@
 import type { CreateModeName, CreateOptions, Session } from "@quorate/core";
 import { hex, untilAborted } from "@quorate/core/internal";
 import { type Command, Option } from "commander";
-import { serverCommand, setConnectedAction } from "../cli/command.ts";
+import { awaitWrite, serverCommand, setConnectedAction } from "../cli/command.ts";
 import { enclosingShell } from "../cli/enclosing-shell.ts";
 import { CommandError, codeOf, ExitStatus } from "../cli/exit-status.ts";
 import { type DataOptions, inputData } from "../cli/input.ts";
@@ -62,11 +62,10 @@ export function create(): Command {
     const { client, out, signal } = run;
     const isGiven = text !== undefined || options.file !== undefined;
     const data = isGiven ? await inputData(out, text, options) : null;
-    const created = await client
-      .create(path, data, { ...(await createOptions(options)), signal })
-      .catch((error: unknown) => {
-        throw codeOf(error) === "NO_NODE" ? withoutParent(path, error) : error;
-      });
+    const creating = client.create(path, data, { ...(await createOptions(options)), signal });
+    const created = await awaitWrite(creating, "whether it was created").catch((error: unknown) => {
+      throw codeOf(error) === "NO_NODE" ? withoutParent(path, error) : error;
+    });
     const { session } = client;
     const owner = options.ephemeral === true ? { session: hex(session.id) } : {};
     out.result({ path: created.path, ...owner, stat: statJson(created.stat) }, () => out.line(safeLine(created.path)));

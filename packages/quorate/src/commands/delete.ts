@@ -1,8 +1,9 @@
-import { NoNodeError } from "@quorate/core";
+import { type Client, NoNodeError } from "@quorate/core";
 import type { Command } from "commander";
-import { serverCommand, setConnectedAction } from "../cli/command.ts";
+import { awaitWrite, optionalRead, serverCommand, setConnectedAction, withProgress } from "../cli/command.ts";
 import { CommandError, codeOf, ExitStatus, UsageError } from "../cli/exit-status.ts";
 import { parseVersion } from "../cli/option-values.ts";
+import type { Run } from "../cli/run.ts";
 import { safeLine } from "../cli/safe-text.ts";
 
 interface Options {
@@ -29,21 +30,47 @@ export function remove(): Command {
         .option("--version <number>", "delete only if the version matches", parseVersion)
         .option("--if-exists", "succeed if the znode does not exist"),
   );
-  return setConnectedAction<[string], Options>(command, async ({ client, out, signal }, [path], options) => {
+  return setConnectedAction<[string], Options>(command, async (run, [path], options) => {
+    const { client, out, signal } = run;
     if (path === "/") throw new UsageError("the root cannot be deleted");
     const { recursive = false, version, ifExists } = options;
+    const deleteOptions = { recursive, signal, ...(version === undefined ? {} : { version }) };
+    const send = (): Promise<void> => awaitWrite(client.delete(path, deleteOptions), "whether it was deleted");
     let isDeleted = true;
     try {
-      const deleting = client.delete(path, { recursive, signal, ...(version === undefined ? {} : { version }) });
-      await (recursive ? out.progress(`deleting ${path} recursively`, deleting) : deleting);
+      await (recursive ? out.progress(`deleting ${path} recursively`, deleteTree(run, path, send)) : send());
     } catch (error) {
       if (!recursive && codeOf(error) === "NOT_EMPTY") throw withChildren(path, error);
       if (ifExists !== true || !(error instanceof NoNodeError)) throw error;
       isDeleted = false;
     }
     const text = isDeleted ? `deleted ${safeLine(path)}` : `${safeLine(path)} does not exist`;
-    out.result({ path, deleted: isDeleted }, () => out.line(text));
+    out.applied({ path, deleted: isDeleted }, () => out.line(text));
   });
+}
+
+/** A recursive deletion is not atomic, so its error says how far it got. */
+async function deleteTree(
+  run: Run & { readonly client: Client },
+  path: string,
+  send: () => Promise<void>,
+): Promise<void> {
+  const count = (): Promise<number | undefined> =>
+    optionalRead(run, (options) => run.client.countDescendants(path, options));
+  const before = await count();
+  try {
+    await send();
+  } catch (error) {
+    if (error instanceof NoNodeError) {
+      // The server may delete a container as soon as it is empty.
+      if ((before ?? 0) === 0) throw error;
+      return;
+    }
+    const after = await count();
+    if (before === undefined || after === undefined)
+      throw withProgress(run, error, "some descendants may have been deleted");
+    throw after < before ? withProgress(run, error, `${before - after} of ${before} descendants were deleted`) : error;
+  }
 }
 
 function withChildren(path: string, cause: unknown): CommandError {

@@ -56,7 +56,7 @@ export function importTree(): Command {
     for (const one of done) counts[one.done]++;
     const changes = dryRun ? done.filter((one) => one.done !== "unchanged") : [];
     const words = Object.entries(counts).map(([name, count]) => `${count} ${name}`);
-    out.result({ root, dryRun, ...counts, ...(dryRun ? { changes } : {}) }, () => {
+    out.applied({ root, dryRun, ...counts, ...(dryRun ? { changes } : {}) }, () => {
       for (const one of changes) out.line(`${one.done} ${safeLine(one.path)}`);
       out.line(`${dryRun ? "dry run: " : ""}${words.join(", ")}`);
     });

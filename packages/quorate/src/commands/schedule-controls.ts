@@ -1,6 +1,6 @@
 import { NoNodeError } from "@quorate/core";
 import type { Command } from "commander";
-import { awaitWrite, type CommandText, serverCommand, setConnectedAction } from "../cli/command.ts";
+import { awaitWrite, type CommandText, optionalRead, serverCommand, setConnectedAction } from "../cli/command.ts";
 import { CommandError, ExitStatus } from "../cli/exit-status.ts";
 import { safeLine } from "../cli/safe-text.ts";
 
@@ -19,7 +19,7 @@ function pause(): Command {
   return setConnectedAction<[string]>(command, async ({ client, out, signal }, [path]) => {
     const { pauseSchedule } = await import("@quorate/schedule");
     await applied(pauseSchedule(client, path, { signal }), path, "paused");
-    out.result({ path, paused: true }, () => out.line(`${safeLine(path)} is paused`));
+    out.applied({ path, paused: true }, () => out.line(`${safeLine(path)} is paused`));
   });
 }
 
@@ -33,7 +33,7 @@ function resume(): Command {
   return setConnectedAction<[string]>(command, async ({ client, out, signal }, [path]) => {
     const { resumeSchedule } = await import("@quorate/schedule");
     await applied(resumeSchedule(client, path, { signal }), path, "resumed");
-    out.result({ path, paused: false }, () => out.line(`${safeLine(path)} is resumed`));
+    out.applied({ path, paused: false }, () => out.line(`${safeLine(path)} is resumed`));
   });
 }
 
@@ -48,9 +48,8 @@ function trigger(): Command {
   return setConnectedAction<[string]>(command, async ({ client, out, signal }, [path]) => {
     const { triggerSchedule } = await import("@quorate/schedule");
     const at = await applied(triggerSchedule(client, path, { signal }), path, "triggered");
-    out.result({ path, at }, () => out.line(`triggered a run of ${safeLine(path)} at ${at.toISOString()}`));
-    // The request is stored, so a failure of this read must not make the caller repeat it.
-    const names = await client.children(path, { signal }).catch(() => undefined);
+    out.applied({ path, at }, () => out.line(`triggered a run of ${safeLine(path)} at ${at.toISOString()}`));
+    const names = await optionalRead({ signal }, (options) => client.children(path, options));
     if (names?.some((name) => name.includes("turn-")) === false) {
       out.warn("no process is running this schedule; the run waits for one");
     }

@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { serverCommand, setConnectedAction } from "../cli/command.ts";
+import { awaitWrite, serverCommand, setConnectedAction } from "../cli/command.ts";
 import { type DataOptions, inputData } from "../cli/input.ts";
 import { parseVersion } from "../cli/option-values.ts";
 import { safeLine } from "../cli/safe-text.ts";
@@ -36,8 +36,9 @@ export function set(): Command {
     async ({ client, out, signal }, [path, text], options) => {
       const data = await inputData(out, text, options);
       const { version } = options;
-      const stat = await client.set(path, data, { signal, ...(version === undefined ? {} : { version }) });
-      out.result({ path, stat: statJson(stat) }, () => out.line(`${safeLine(path)} now has version ${stat.version}`));
+      const setting = client.set(path, data, { signal, ...(version === undefined ? {} : { version }) });
+      const stat = await awaitWrite(setting, "whether it was written");
+      out.applied({ path, stat: statJson(stat) }, () => out.line(`${safeLine(path)} now has version ${stat.version}`));
     },
   );
 }

@@ -113,3 +113,39 @@ test("queue discard --all does not count an item that was requeued during the qu
   expect(JSON.parse((await discarding.result).stdout)).toMatchObject({ count: 1, items: [second] });
   expect(await queue.stats()).toMatchObject({ ready: 1, failed: 0 });
 });
+
+test.each(["retry", "discard"])("queue %s accepts job ids and the earlier ids of an item", async (name) => {
+  const path = `/ids-${name}`;
+  const queue = queueAt(path);
+  await queue.put(Buffer.from("1"));
+  const item = await queue.take();
+  await item.deadLetter({ reason: "broken" });
+  await fail(queue, "2");
+  await client.create(`${path}/failed/q0-a1-0000000007`, "legacy");
+  const jobIds = (await queue.failed.list()).map(({ jobId }) => jobId).filter((id) => id !== item.jobId);
+  const called = await call(["queue", name, path, item.id, ...jobIds, ...jobIds], server);
+  expect(called).toMatchObject({ status: 0, stdout: expect.stringMatching(/^3 items/) });
+  expect(await queue.stats()).toMatchObject({ ready: name === "retry" ? 3 : 0, failed: 0 });
+});
+
+test("queue discard says that a job is not a dead letter if it is queued or claimed", async () => {
+  const queue = queueAt("/live");
+  for (const data of ["1", "2"]) await queue.put(Buffer.from(data));
+  await using _claimed = await queue.take();
+  for (const { jobId, holder } of await queue.list()) {
+    expect(await call(["queue", "discard", "/live", jobId], server)).toMatchObject({
+      status: 3,
+      stderr: expect.stringContaining(`is not a dead letter, it is ${holder ? "claimed" : "in the queue"}`),
+    });
+  }
+});
+
+test("queue discard deletes nothing if two dead letters have the job id", async () => {
+  const queue = queueAt("/twins");
+  await fail(queue, "1");
+  const { id = "", jobId = "" } = (await queue.failed.list())[0] ?? {};
+  await client.create(`/twins/failed/${id.replace(/\d$/, "9")}`, "1");
+  const called = await call(["queue", "discard", "/twins", jobId], server);
+  expect(called).toMatchObject({ status: 2, stderr: expect.stringMatching(`is ambiguous.*${id}`) });
+  expect(await queue.stats()).toMatchObject({ failed: 2 });
+});

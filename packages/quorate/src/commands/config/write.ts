@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { formatOfName, formatsOfText, parseProblem } from "@quorate/inspector/parts";
 import type { Command } from "commander";
-import { serverCommand, setConnectedAction } from "../../cli/command.ts";
+import { awaitWrite, serverCommand, setConnectedAction } from "../../cli/command.ts";
 import { CommandError, ExitStatus } from "../../cli/exit-status.ts";
 import { inputData, readUpTo } from "../../cli/input.ts";
 import { decodeText } from "../../cli/input-text.ts";
@@ -56,8 +56,8 @@ export function setConfig(): Command {
       const fallback = fallbackFormat(text, path, file ?? "");
       const what = file === undefined || file === "-" ? "the text" : `the file ${file}`;
       await assertWritable(out, { path, stored: watcher.value, text, format, declared, fallback }, what);
-      const written = await watcher.set(text, { signal, version });
-      out.result(versionJson(path, written), () => out.line(`${safeLine(path)} now has version ${written.version}`));
+      const written = await awaitWrite(watcher.set(text, { signal, version }), "whether it was written");
+      out.applied(versionJson(path, written), () => out.line(`${safeLine(path)} now has version ${written.version}`));
     },
   );
 }
@@ -95,10 +95,10 @@ export function editConfig(): Command {
       if (text === before) out.result(versionJson(path, watcher.version), () => out.line("unchanged"));
       else {
         await assertWritable(out, { path, stored: before, text, format, fallback });
-        const written = await watcher.set(text, { version, signal });
-        out.result(versionJson(path, written), () => out.line(`${safeLine(path)} now has version ${written.version}`));
+        const written = await awaitWrite(watcher.set(text, { version, signal }), "whether it was written");
+        out.applied(versionJson(path, written), () => out.line(`${safeLine(path)} now has version ${written.version}`));
       }
-      await file.remove();
+      await file.remove().catch(() => out.warn(`could not delete ${file.path}`));
     } catch (error) {
       if (await file.isEdited()) out.warn(`your edits are saved in ${file.path}`);
       else await file.remove();
@@ -134,12 +134,12 @@ export function rollbackConfig(): Command {
         const write = { path, stored: isBroken ? "" : watcher.value, text: value, format: options.format, declared };
         await assertWritable(out, { ...write, fallback: fallbackFormat(value, path) }, `version ${version}`);
       }
-      const written = await watcher.rollback(wanted ?? version, { signal });
+      const written = await awaitWrite(watcher.rollback(wanted ?? version, { signal }), "whether it was restored");
       const text =
         written.mzxid === wanted?.mzxid
           ? `${safeLine(path)} already has version ${version}; nothing was written`
           : `${safeLine(path)} now has version ${written.version}, restored from version ${version}`;
-      out.result(versionJson(path, written), () => out.line(text));
+      out.applied(versionJson(path, written), () => out.line(text));
     },
   );
 }

@@ -114,7 +114,7 @@ async function processItem(
   options: Options,
 ): Promise<boolean> {
   const { out, signal } = run;
-  const name = `item ${safeLine(item.id)}`;
+  const name = `item ${safeLine(item.id)} (job ${item.jobId})`;
   const env = { QUORATE_ITEM: item.id, QUORATE_JOB_ID: item.jobId, QUORATE_ATTEMPT: String(item.attempts) };
   try {
     const status = await runUnderLease(run, item, path, argv, options.killAfter, { env, input: item.value });

@@ -1,13 +1,15 @@
-import type { Client } from "@quorate/core";
-import { hex, joinPath } from "@quorate/core/internal";
+import { type Client, NoNodeError } from "@quorate/core";
+import { hasUnknownOutcome, joinPath } from "@quorate/core/internal";
+import type { CallOptions } from "@quorate/core/recipe";
 import type { FailedItems } from "@quorate/sync";
 import type { Command } from "commander";
-import { awaitWrite, serverCommand, setConnectedAction } from "../../cli/command.ts";
+import { awaitWrite, optionalRead, serverCommand, setConnectedAction, withProgress } from "../../cli/command.ts";
 import { confirm } from "../../cli/confirm.ts";
 import { CommandError, ExitStatus, UsageError } from "../../cli/exit-status.ts";
 import { queuePart } from "../../cli/recipe-path.ts";
 import type { Run } from "../../cli/run.ts";
 import { safeLine } from "../../cli/safe-text.ts";
+import { readItemIds, resolveIds } from "./item-ids.ts";
 
 interface Options {
   readonly all?: true;
@@ -17,6 +19,7 @@ interface Options {
 type Connected = Run & { readonly client: Client };
 
 const concurrentDeletes = 100;
+const maxListedIds = 5;
 
 export function retryFailed(): Command {
   const command = serverCommand(
@@ -24,7 +27,7 @@ export function retryFailed(): Command {
       name: "retry",
       arguments: [
         ["<path>", "the queue"],
-        ["[item...]", "item ids, as shown by 'queue list'"],
+        ["[item...]", "job ids or item ids, as shown by 'queue list'"],
       ],
       summary: "Requeue dead-lettered items",
       details:
@@ -37,29 +40,81 @@ export function retryFailed(): Command {
     (own) => own.option("--all", "all dead-lettered items"),
   );
   return setConnectedAction<[string, string[]], Options>(command, async (run, [path, named], { all }) => {
-    const { out, signal } = run;
     const { failed, ids } = await select(run, path, named, all);
-    if (all !== true) {
-      const { ignoreNoNode } = await import("@quorate/core/recipe");
-      const items: string[] = [];
-      for (const id of ids) {
-        const retrying = awaitWrite(failed.retry(id, { signal }), `whether ${safeLine(id)} was requeued`);
-        // Another process may have handled the item first.
-        if ((await ignoreNoNode(retrying.then(() => true))) === true) items.push(id);
-      }
-      return report(run, { path, count: items.length, items, skipped: [] }, "requeued");
-    }
-    const count = await awaitWrite(failed.retryAll({ signal }), "whether all items were requeued");
-    // An item that fails again has a new id.
-    const remaining = new Set(await deadLetterIds(run, path));
-    const [items, skipped] = [ids.filter((id) => !remaining.has(id)), ids.filter((id) => remaining.has(id))];
-    await report(run, { path, count, items, skipped }, "requeued");
-    if (skipped.length > 0) {
-      out.warn(
-        `${itemCount(skipped.length)} skipped: each stays dead-lettered while the queue has another item with its key`,
-      );
-    }
+    if (all === true) return retryAll(run, path, failed, ids);
+    const items = await applyToEach(run, ids, "requeued", 1, (id) => failed.retry(id, { signal: run.signal }));
+    return report(run, { path, count: items.length, items, skipped: [] }, "requeued");
   });
+}
+
+async function retryAll(
+  run: Connected,
+  path: string,
+  failed: FailedItems<Uint8Array>,
+  ids: readonly string[],
+): Promise<void> {
+  const { client, out, signal } = run;
+  const compare = (): Promise<{ readonly items: string[]; readonly skipped: string[] } | undefined> =>
+    optionalRead(run, async (options) => {
+      // An item that fails again has a new id.
+      const remaining = new Set((await readItemIds(client, joinPath(path, "failed"), options)).map(({ id }) => id));
+      return { items: ids.filter((id) => !remaining.has(id)), skipped: ids.filter((id) => remaining.has(id)) };
+    });
+  const count = await awaitWrite(failed.retryAll({ signal }), "whether all items were requeued").catch(
+    async (error: unknown) => {
+      const moved = (await compare())?.items;
+      if (moved === undefined) throw withProgress(run, error, "some items may have been requeued");
+      throw moved.length === 0 ? error : withProgress(run, error, describeProgress(moved, ids, "requeued"));
+    },
+  );
+  const lists = (await compare()) ?? (count === ids.length ? { items: ids, skipped: [] } : undefined);
+  await report(run, { path, count, ...lists }, "requeued");
+  const skipped = lists?.skipped.length ?? ids.length - count;
+  if (skipped > 0) {
+    out.warn(`${itemCount(skipped)} skipped: each stays dead-lettered while the queue has another item with its key`);
+  }
+}
+
+/**
+ * Returns the ids for which `apply` succeeded. Skips items that another process has handled first.
+ *
+ * @param done the past participle, such as `requeued`
+ * @throws after all writes in flight have ended, an error that names the items that were handled
+ */
+async function applyToEach(
+  run: Run,
+  ids: readonly string[],
+  done: string,
+  concurrency: number,
+  apply: (id: string) => Promise<void>,
+): Promise<readonly string[]> {
+  const applied: string[] = [];
+  for (let start = 0; start < ids.length; start += concurrency) {
+    const batch = ids.slice(start, start + concurrency);
+    const results = await Promise.allSettled(batch.map(apply));
+    applied.push(...batch.filter((_, index) => results[index]?.status === "fulfilled"));
+    const errors = results.map((result): unknown => (result.status === "rejected" ? result.reason : undefined));
+    const unknown = batch.filter((_, index) => hasUnknownOutcome(errors[index]));
+    const cause =
+      errors.find(hasUnknownOutcome) ?? errors.find((one) => one !== undefined && !(one instanceof NoNodeError));
+    if (cause === undefined) continue;
+    await awaitWrite(
+      Promise.reject(cause),
+      `whether ${listIds(unknown)} ${unknown.length === 1 ? "was" : "were"} ${done}`,
+    ).catch((error: unknown) => {
+      throw applied.length === 0 ? error : withProgress(run, error, describeProgress(applied, ids, done));
+    });
+  }
+  return applied;
+}
+
+function describeProgress(applied: readonly string[], all: readonly string[], done: string): string {
+  return `${applied.length} of ${itemCount(all.length)} ${done} (${listIds(applied)})`;
+}
+
+function listIds(ids: readonly string[]): string {
+  const more = ids.length > maxListedIds ? ` and ${ids.length - maxListedIds} more` : "";
+  return ids.slice(0, maxListedIds).join(", ") + more;
 }
 
 export function discardFailed(): Command {
@@ -68,7 +123,7 @@ export function discardFailed(): Command {
       name: "discard",
       arguments: [
         ["<path>", "the queue"],
-        ["[item...]", "item ids, as shown by 'queue list'"],
+        ["[item...]", "job ids or item ids, as shown by 'queue list'"],
       ],
       summary: "Permanently delete dead-lettered items",
       details:
@@ -96,11 +151,8 @@ export function discardFailed(): Command {
       out.warn(`another client requeued or deleted ${itemCount(shown.length - ids.length)} after the question`);
     }
     // deleteAll() would also delete the items that have failed since the question.
-    for (let start = 0; start < ids.length; start += concurrentDeletes) {
-      const deleting = ids.slice(start, start + concurrentDeletes).map((id) => failed.delete(id, { signal }));
-      await awaitWrite(Promise.all(deleting), "whether all items were deleted");
-    }
-    return report(run, { path, count: ids.length, items: ids }, "deleted");
+    const items = await applyToEach(run, ids, "deleted", concurrentDeletes, (id) => failed.delete(id, { signal }));
+    return report(run, { path, count: items.length, items }, "deleted");
   });
 }
 
@@ -117,32 +169,13 @@ async function select(
   if ((named.length === 0) !== (all === true)) throw new UsageError("specify either item ids or --all");
   const { Queue } = await import("@quorate/sync");
   const { failed } = new Queue<Uint8Array>(run.client, path, { codec: "bytes" });
-  await run.client.sync(path, { signal: run.signal });
-  const ids = await deadLetterIds(run, path);
-  if (ids.length === 0) await checkIsQueue(run, path);
-  // In earlier releases, an item's id is its name, "@" and its czxid. The name alone is also accepted.
-  const known = new Set(ids.flatMap((id) => [id, id.replace(/@.*/, "")]));
-  const missing = named.find((id) => !known.has(id));
-  if (missing !== undefined) {
-    throw new CommandError(`no dead-lettered item ${safeLine(missing)} in ${safeLine(path)}`, ExitStatus.noNode);
-  }
-  return { failed, ids: all === true ? ids : [...new Set(named)] };
-}
-
-/** Unlike `failed.list()`, reads no payloads: thousands of them may not fit in memory. */
-async function deadLetterIds({ client, signal }: Connected, path: string): Promise<readonly string[]> {
-  const { parseItemName } = await import("@quorate/sync");
-  const { ignoreNoNode } = await import("@quorate/core/recipe");
-  const directory = joinPath(path, "failed");
-  const items = ((await ignoreNoNode(client.children(directory, { signal }))) ?? [])
-    .flatMap((name) => parseItemName(name) ?? [])
-    .sort((a, b) => b.priority - a.priority || a.generation - b.generation || a.sequence - b.sequence);
-  const ids = items.map(async ({ name, token }) => {
-    if (token !== undefined) return name;
-    const stat = await client.exists(joinPath(directory, name), { signal });
-    return stat && `${name}@${hex(stat.czxid)}`;
-  });
-  return (await Promise.all(ids)).filter((id) => id !== undefined);
+  const { client, signal } = run;
+  await client.sync(path, { signal });
+  const deadLetters = await readItemIds(client, joinPath(path, "failed"), { signal });
+  if (deadLetters.length === 0) await checkIsQueue(run, path);
+  const ids =
+    all === true ? deadLetters.map(({ id }) => id) : await resolveIds(client, path, deadLetters, named, { signal });
+  return { failed, ids };
 }
 
 /** A missing or empty znode passes, because that is all that remains of an empty queue. @throws CommandError */
@@ -160,15 +193,16 @@ async function checkIsQueue({ client, signal }: Connected, path: string): Promis
 interface Outcome {
   readonly path: string;
   readonly count: number;
-  readonly items: readonly string[];
+  /** Undefined if the dead letters could not be listed afterwards. */
+  readonly items?: readonly string[];
   /** The items whose keys are taken. */
   readonly skipped?: readonly string[];
 }
 
 /** @param done the past participle, such as `requeued` */
 async function report(run: Connected, outcome: Outcome, done: string): Promise<void> {
-  run.out.result(outcome, () => run.out.line(`${itemCount(outcome.count)} ${done}`));
-  if (outcome.count === 0) await noteIfMissing(run, outcome.path);
+  run.out.applied(outcome, () => run.out.line(`${itemCount(outcome.count)} ${done}`));
+  if (outcome.count === 0) await optionalRead(run, (options) => noteIfMissing(run, outcome.path, options));
 }
 
 function itemCount(count: number): string {
@@ -176,7 +210,7 @@ function itemCount(count: number): string {
 }
 
 /** Prints a note if the queue does not exist: it is either empty, or the path is mistyped. */
-async function noteIfMissing({ client, out, signal }: Connected, path: string): Promise<void> {
-  if ((await client.exists(path, { signal })) !== undefined) return;
+async function noteIfMissing({ client, out }: Connected, path: string, options: CallOptions): Promise<void> {
+  if ((await client.exists(path, options)) !== undefined) return;
   out.note(`${safeLine(path)} does not exist; the server deletes a queue that has been empty for a while`);
 }

@@ -65,7 +65,7 @@ export function putItems(): Command {
     const what = maxItems === undefined ? `putting into ${path}` : `waiting for capacity in ${path}`;
     await awaitWrite(out.progress(what, putting), "whether it was put");
     const text = `${items.length} ${items.length === 1 ? "item" : "items"} put into ${safeLine(path)}`;
-    out.result({ path, put: items.length }, () => out.line(text));
+    out.applied({ path, put: items.length }, () => out.line(text));
   });
 }
 

@@ -1,7 +1,7 @@
 import type { Client } from "@quorate/core";
 import { hex } from "@quorate/core/internal";
 import type { LockContender } from "@quorate/lock";
-import { awaitWrite } from "../../cli/command.ts";
+import { awaitWrite, withProgress } from "../../cli/command.ts";
 import { confirm } from "../../cli/confirm.ts";
 import { CommandError, ExitStatus, UsageError } from "../../cli/exit-status.ts";
 import type { Run } from "../../cli/run.ts";
@@ -18,8 +18,11 @@ export interface UnlockOptions {
 
 type Connected = Run & { readonly client: Client };
 
-/** What happened to a holder. `gone`: its znode no longer existed after the question. */
-type Outcome = "released" | "requested" | "deleted" | "gone";
+/**
+ * What happened to a holder. `gone`: its znode no longer existed after the question. `unconfirmed`: the request was
+ * written, but the wait for the release failed.
+ */
+type Outcome = "released" | "requested" | "unconfirmed" | "deleted" | "gone";
 
 /** Long enough for a holder that releases the lock as soon as it is asked. */
 const defaultWaitMs = 2000;
@@ -39,13 +42,22 @@ export async function unlockHolders(run: Connected, path: string, options: Unloc
   }
   const results: { readonly holder: LockContender; readonly outcome: Outcome }[] = [];
   for (const holder of lock.holders) {
-    const outcome = await (isForced ? evict(run, holder) : ask(run, holder, options.timeout ?? defaultWaitMs));
+    const acting = isForced ? evict(run, holder) : ask(run, holder, options.timeout ?? defaultWaitMs);
+    const outcome = await acting.catch((error: unknown) => {
+      const done = results.map((one) => describeOutcome(path, one.holder, one.outcome));
+      throw done.length === 0 ? error : withProgress(run, error, done.join("; "));
+    });
     results.push({ holder, outcome });
     if (!out.isJson) out.line(describeOutcome(path, holder, outcome));
   }
   const holders = results.map(({ holder, outcome }) => ({ ...contenderJson(holder), outcome }));
-  out.result({ path, kind: lock.kind, holders }, () => {});
+  out.applied({ path, kind: lock.kind, holders }, () => {});
   if (results.every(({ outcome }) => outcome === "gone")) return ExitStatus.conflict;
+  if (results.some(({ outcome }) => outcome === "unconfirmed")) {
+    signal.throwIfAborted();
+    // With --timeout, success means that the lock was released.
+    return options.timeout === undefined ? ExitStatus.ok : ExitStatus.unknown;
+  }
   if (!results.some(({ outcome }) => outcome === "requested")) return ExitStatus.ok;
   if (!out.isJson) {
     out.note("the holder may be finishing its work, or may ignore requests; stop its process, or use --force");
@@ -86,7 +98,10 @@ function questionFor({ path, holders }: HeldLock, isForced: boolean): string {
 async function ask({ client, out, signal }: Connected, holder: LockContender, waitMs: number): Promise<Outcome> {
   if (!(await awaitWrite(requestRelease(client, holder, signal), "whether the release was requested"))) return "gone";
   const waiting = waitForRelease(client, holder, waitMs, signal);
-  return (await out.progress("waiting for the release", waiting)) ? "released" : "requested";
+  return out.progress("waiting for the release", waiting).then(
+    (isReleased) => (isReleased ? "released" : "requested"),
+    () => "unconfirmed",
+  );
 }
 
 async function evict({ client, signal }: Connected, holder: LockContender): Promise<Outcome> {
@@ -98,6 +113,7 @@ function describeOutcome(path: string, holder: LockContender, outcome: Outcome):
   return {
     released: `${name} released ${lock}`,
     requested: `requested a release, but ${name} still holds ${lock}`,
+    unconfirmed: `requested a release, but could not check whether ${name} still holds ${lock}`,
     deleted: `deleted the znode of ${name}, which no longer holds ${lock}`,
     gone: `${name} no longer holds ${lock}; its successors were not affected`,
   }[outcome];
