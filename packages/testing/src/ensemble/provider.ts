@@ -70,9 +70,10 @@ async function findDockerProblem(image: string): Promise<DockerProblem | undefin
   if ("problem" in docker) return { ...docker.problem, isSurprising: docker.problem.isInstalled };
   if (!(await docker.module.isDockerReachable()))
     return { cause: "Docker is not reachable", advice: dockerAdvice, isSurprising: false };
-  const { pullIfMissing } = await import("./docker/image.ts");
+  const { pullIfMissing, resolveImage } = await import("./docker/image.ts");
   const reason = await pullIfMissing(image);
   if (reason === undefined) return undefined;
-  const advice = `try \`docker pull ${image}\`, or set ZK_IMAGE to another image`;
-  return { cause: `Docker cannot pull the image ${image} (${reason})`, advice, isSurprising: true };
+  const name = resolveImage(image);
+  const advice = `try \`docker pull ${name}\`, or set ZK_IMAGE to another image`;
+  return { cause: `Docker cannot pull the image ${name} (${reason})`, advice, isSurprising: true };
 }

@@ -4,13 +4,18 @@ import { type ContainerRuntimeClient, getContainerRuntimeClient, ImageName } fro
 /** Docker itself waits 30 s or more for an unresponsive registry. */
 const registryTimeoutMs = 10_000;
 
+/** The name under which Testcontainers pulls the image: with TESTCONTAINERS_HUB_IMAGE_NAME_PREFIX, if it has no registry. */
+export function resolveImage(image: string): string {
+  return ImageName.fromString(image).string;
+}
+
 /** Pulls the image if it is missing. @returns the reason if that fails */
 export async function pullIfMissing(image: string): Promise<string | undefined> {
   try {
     const client = await getContainerRuntimeClient();
     const name = ImageName.fromString(image);
     if (await client.image.exists(name)) return undefined;
-    if (!(await isRegistryReachable(client, image)))
+    if (!(await isRegistryReachable(client, name.string)))
       return `the registry did not respond within ${registryTimeoutMs / 1000} s`;
     await client.image.pull(name);
     // A pull that fails halfway does not reject.

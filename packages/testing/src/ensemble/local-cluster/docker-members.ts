@@ -13,6 +13,7 @@ import {
   peerPortsOf,
   removeLabelled,
 } from "../docker/backend.ts";
+import { resolveImage } from "../docker/image.ts";
 import { DockerMember } from "../docker/member.ts";
 import { freePortsFrom } from "../free-ports.ts";
 import { formatZooCfg, loopback, type PeerAddress } from "../member-files.ts";
@@ -36,15 +37,20 @@ export async function writeDockerMembers(
   extraLabels: Readonly<Record<string, string>>,
 ): Promise<void> {
   const client = await getContainerRuntimeClient();
-  const { members, id: ensembleId, image = "" } = description;
+  const { members, id: ensembleId } = description;
+  const image = resolveImage(description.image ?? "");
   const labels = { ...extraLabels, [ensembleLabel]: ensembleId };
   const network = `quorate-${ensembleId}`;
   try {
+    const user = await hostUserOf(client);
     await client.network.create({ Name: network, CheckDuplicate: true, Driver: "bridge", Labels: labels });
     for (const member of members) {
       const home = memberHome(directory, member.id);
       await writeFiles(home, member, members, config);
-      await client.container.dockerode.createContainer(containerOf(member, home, image, network, labels));
+      await client.container.dockerode.createContainer({
+        ...containerOf(member, home, image, network, labels),
+        ...user,
+      });
     }
   } catch (cause) {
     await removeLabelled(client, `${ensembleLabel}=${ensembleId}`);
@@ -81,6 +87,17 @@ async function writeFiles(
 
 type ContainerCreation = Parameters<ContainerRuntimeClient["container"]["dockerode"]["createContainer"]>[0];
 
+/** Runs a container as the current user of the host, so that it can write the mounted files and the user can delete them. */
+async function hostUserOf(client: ContainerRuntimeClient): Promise<ContainerCreation> {
+  const info: Readonly<Record<string, readonly string[] | null>> = await client.container.dockerode.info();
+  if (info["SecurityOptions"]?.includes("name=rootless")) {
+    // Rootless Docker and Podman map the container's root to the current user. The official image's entry point would
+    // switch from root to another user, and transfer the files to that user.
+    return { User: "0:0", Entrypoint: ["zkServer.sh"], Cmd: ["start-foreground"] };
+  }
+  return process.getuid === undefined ? {} : { User: `${process.getuid()}:${process.getgid?.() ?? 0}` };
+}
+
 function containerOf(
   { id, clientPort }: MemberDescription,
   home: string,
@@ -94,8 +111,6 @@ function containerOf(
   return {
     Image: image,
     Labels: { ...labels, [memberLabel]: String(id) },
-    // Run as the current user, so that this user can delete the files later.
-    ...(process.getuid === undefined ? {} : { User: `${process.getuid()}:${process.getgid?.() ?? 0}` }),
     Env: [`ZOO_MY_ID=${id}`, "ZK_SERVER_HEAP=256", `SERVER_JVMFLAGS=-Djava.security.properties=${lookups}`],
     ExposedPorts: { [port]: {} },
     HostConfig: {
