@@ -3,8 +3,8 @@
  * Runs the static checks concurrently, and prints the output of each when it ends. `npm run check` calls this script.
  */
 import { spawn } from "node:child_process";
+import { once } from "node:events";
 import { readFileSync } from "node:fs";
-import { text } from "node:stream/consumers";
 
 /** @type {{ scripts: Record<string, string> }} */
 const { scripts } = JSON.parse(readFileSync("package.json", "utf8"));
@@ -18,11 +18,14 @@ const lines = [
 
 /** @param {string} name */
 async function check(name) {
-  const child = spawn(`{ ${scripts[name]}; } 2>&1`, { shell: true, stdio: ["ignore", "pipe", "inherit"] });
-  const [output, status] = await Promise.all([
-    text(child.stdout),
-    new Promise((resolve) => child.once("close", resolve)),
-  ]);
+  const child = spawn(String(scripts[name]), { shell: true, stdio: ["ignore", "pipe", "pipe"] });
+  let output = "";
+  for (const stream of [child.stdout, child.stderr]) {
+    stream.setEncoding("utf8").on("data", (chunk) => {
+      output += chunk;
+    });
+  }
+  const [status] = await once(child, "close");
   console.log(`\n> ${name}: ${status === 0 ? "passed" : `failed, status ${status}`}\n${output.trimEnd()}`);
   if (status !== 0) process.exitCode = 1;
 }

@@ -9,7 +9,7 @@
 import { spawn } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { constants, tmpdir } from "node:os";
-import { join } from "node:path";
+import { isAbsolute, join } from "node:path";
 
 const upOptions = process.argv[2] === "--docker-only" ? ["--docker-only"] : [];
 const [command, ...args] = process.argv.slice(2 + upOptions.length);
@@ -34,6 +34,9 @@ const runId = randomUUID();
 process.env["QUORATE_TEST_RUN"] ??= runId;
 process.env["QUORATE_DOCKERD_PID_FILE"] ??= join(tmpdir(), `quorate-dockerd-${runId}.pid`);
 
+/** @param {string} argument */
+const quoteForCmd = (argument) => `"${argument.replace(/(\\*)("|$)/g, "$1$1$2$2")}"`;
+
 /**
  * @param {string} program
  * @param {readonly string[]} programArgs
@@ -42,7 +45,13 @@ process.env["QUORATE_DOCKERD_PID_FILE"] ??= join(tmpdir(), `quorate-dockerd-${ru
  */
 function run(program, programArgs, { stdout = "inherit", detached = false } = {}) {
   return new Promise((resolve, reject) => {
-    const child = spawn(program, programArgs, { stdio: ["ignore", stdout, "inherit"], detached });
+    /** @type {import("node:child_process").SpawnOptions} */
+    const options = { stdio: ["ignore", stdout, "inherit"], detached, windowsHide: detached };
+    // On Windows, npm and the commands of packages are .cmd files, which only the shell can start.
+    const child =
+      process.platform === "win32" && !isAbsolute(program)
+        ? spawn([program, ...programArgs.map(quoteForCmd)].join(" "), { ...options, shell: true })
+        : spawn(program, programArgs, options);
     foreground = detached ? undefined : child;
     let output = "";
     child.stdout?.on("data", (chunk) => {

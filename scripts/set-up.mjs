@@ -27,14 +27,14 @@ const isCurrent = (directory) =>
  * @param {readonly string[]} [args]
  */
 function install(directory, args = []) {
-  const { status } = spawnSync("npm", ["ci", ...args], {
+  const { status } = spawnSync(["npm", "ci", ...args].join(" "), {
     cwd: directory,
     // npm prints to stderr, so that stdout has only the output of the next command.
     stdio: ["ignore", 2, 2],
     // See docs/reference/drivers.md.
     env: { ...process.env, with_sock_cloexec: "yes" },
     // On Windows npm is a script.
-    shell: process.platform === "win32",
+    shell: true,
   });
   if (status !== 0) process.exit(status ?? 1);
 }

@@ -30,6 +30,8 @@ function dockerdRuns() {
 /** Resolves when Docker responds. Installs and starts Docker first if that is necessary and possible. */
 export async function prepareDocker() {
   if (await dockerAnswers()) return;
+  if (process.platform !== "linux")
+    throw new EnvironmentError("Docker is not running: start Docker Desktop (`docker info` must work)");
   await installDocker();
   if (!dockerdRuns()) startDockerd();
   if (!(await until(dockerAnswers, startTimeoutMs))) {
