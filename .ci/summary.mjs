@@ -5,10 +5,12 @@
  *   node .ci/summary.mjs <directory> <step>=<exit status>...
  *
  * A step that runs tests leaves vitest's JSON report in the directory, as <step>.json, and adds to durations.jsonl.
+ * With QUORATE_REQUIRE_ALL=true, a project or a file whose tests were all skipped is a failure too.
  */
 import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { join, relative } from "node:path";
+import { requiresAll } from "../scripts/environment/shell.mjs";
 
 /** @typedef {{ name: string, status: string, assertionResults: { status: string }[] }} TestFile */
 
@@ -43,22 +45,33 @@ for (const file of tracked) if (!ran.has(file)) fail(`${file} did not run`);
 
 if (counts.passed === 0) fail("no test passed");
 
-printDurations(join(directory, "durations.jsonl"));
+const durations = join(directory, "durations.jsonl");
+const lines = existsSync(durations) ? readFileSync(durations, "utf8").split("\n").filter(Boolean) : [];
+/** @type {{ project: string, file: string, durationMs: number, executed: number }[]} */
+const records = lines.map((line) => JSON.parse(line));
+
+/** These files run only if a variable asks for them. */
+const optIn = ["test/conformance/with-faults.test.ts"];
+if (requiresAll) {
+  for (const key of /** @type {const} */ (["project", "file"])) {
+    for (const [name, executed] of sumBy(key, "executed"))
+      if (executed === 0 && !optIn.includes(name)) fail(`every test of the ${key} ${name} was skipped`);
+  }
+}
+
+// Files run concurrently, so the sums exceed the duration of the run.
+for (const [project, sumMs] of [...sumBy("project", "durationMs")].sort(([, a], [, b]) => b - a)) {
+  console.log(`${(sumMs / 1000).toFixed(0).padStart(6)} s  ${project}`);
+}
 console.log(`${counts.passed} passed, ${counts.failed} failed, ${counts.skipped} skipped`);
 process.exitCode = counts.failed === 0 ? 0 : 1;
 
-/** Files run concurrently, so the sums exceed the duration of the run. @param {string} file */
-function printDurations(file) {
-  if (!existsSync(file)) return;
+/** @param {"project" | "file"} key @param {"durationMs" | "executed"} field */
+function sumBy(key, field) {
   /** @type {Map<string, number>} */
   const sums = new Map();
-  for (const line of readFileSync(file, "utf8").split("\n").filter(Boolean)) {
-    const { project, durationMs } = JSON.parse(line);
-    sums.set(project, (sums.get(project) ?? 0) + durationMs);
-  }
-  for (const [project, sumMs] of [...sums].sort(([, a], [, b]) => b - a)) {
-    console.log(`${(sumMs / 1000).toFixed(0).padStart(6)} s  ${project}`);
-  }
+  for (const record of records) sums.set(record[key], (sums.get(record[key]) ?? 0) + record[field]);
+  return sums;
 }
 
 /** @param {string} reason */

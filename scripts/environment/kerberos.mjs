@@ -4,7 +4,7 @@ import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { isDebian } from "./other-suites.mjs";
+import { allowsSkipping } from "./other-suites.mjs";
 import { install, isInstalled } from "./packages.mjs";
 import { EnvironmentError, log, run } from "./shell.mjs";
 
@@ -30,8 +30,7 @@ export async function prepareKerberos() {
     await install(programs, "MIT Kerberos or ZooKeeper is missing");
     if (!hasBinding()) await compileBinding();
   } catch (error) {
-    // On Debian the packages are available, so CI must not pass without them.
-    if (!(error instanceof EnvironmentError) || (process.env["CI"] && isDebian())) throw error;
+    if (!allowsSkipping(error)) throw error;
     log(`Skipping the Kerberos tests: ${error.message}`);
   }
 }

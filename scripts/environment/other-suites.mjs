@@ -1,15 +1,26 @@
 // @ts-check
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { EnvironmentError, log, run } from "./shell.mjs";
+import { install } from "./packages.mjs";
+import { EnvironmentError, log, requiresAll, run } from "./shell.mjs";
 
 /** Whether the system is Debian itself. The mirrors of derived distributions do not have Debian's suites. */
-export function isDebian() {
+function isDebian() {
   try {
     return /^ID="?debian"?$/m.test(readFileSync("/etc/os-release", "utf8"));
   } catch {
     return false;
   }
+}
+
+/**
+ * Whether tests may be skipped after this error in installing their prerequisite. On Debian the packages are available,
+ * so CI must not pass without them.
+ * @param {unknown} error
+ * @returns {error is EnvironmentError}
+ */
+export function allowsSkipping(error) {
+  return error instanceof EnvironmentError && !requiresAll && !(process.env["CI"] && isDebian());
 }
 
 /**
@@ -45,9 +56,15 @@ export async function unpackPackages(packages, directory) {
   }
 }
 
-/** The Debian mirror that this machine uses. */
+const debianKeyring = "/usr/share/keyrings/debian-archive-keyring.gpg";
+
+/** The Debian mirror that this machine uses, or Debian's own on a derived distribution, as sources.list names it. */
 async function findMirror() {
-  if (!isDebian()) throw new EnvironmentError("the packages are only available on Debian");
+  if (!isDebian()) {
+    if (!requiresAll) throw new EnvironmentError("the packages are only available on Debian");
+    await install([[debianKeyring, "debian-archive-keyring"]], "The keys of Debian's archive are missing");
+    return `[signed-by=${debianKeyring}] http://deb.debian.org/debian`;
+  }
   const { stdout } = await run("apt-get", ["indextargets", "--format", "$(REPO_URI) $(COMPONENT) $(RELEASE)"]);
   // Skips the update and security repositories, whose release names contain a dash.
   const mirror = /^(\S+) main [a-z]+$/m.exec(stdout)?.[1];

@@ -1,7 +1,7 @@
 // @ts-check
 import { existsSync } from "node:fs";
 import { delimiter, join } from "node:path";
-import { EnvironmentError, log, run } from "./shell.mjs";
+import { EnvironmentError, log, requiresAll, run } from "./shell.mjs";
 
 /**
  * A required program or file, and the Debian or Ubuntu package that provides it.
@@ -43,6 +43,14 @@ export function isInstalled(need) {
   return directories.some((directory) => existsSync(join(directory, need)));
 }
 
+const isRoot = process.getuid?.() === 0;
+
+/** @param {readonly string[]} args @param {{ show?: boolean }} [options] */
+function aptGet(args, options) {
+  const command = ["DEBIAN_FRONTEND=noninteractive", "apt-get", ...args];
+  return isRoot ? run("env", command, options) : run("sudo", ["--non-interactive", "env", ...command], options);
+}
+
 /**
  * Installs the missing packages.
  * @param {readonly Need[]} needs
@@ -52,13 +60,12 @@ export async function install(needs, purpose) {
   const packages = needs.filter(([need]) => !isInstalled(need)).map(([, name]) => name);
   if (packages.length === 0) return;
   const command = `apt-get install --no-install-recommends ${packages.join(" ")}`;
-  if (!existsSync("/etc/debian_version") || process.getuid?.() !== 0) {
+  if (!existsSync("/etc/debian_version") || !(isRoot || requiresAll)) {
     throw new EnvironmentError(`${purpose}. On Debian or Ubuntu, as root: ${command}`);
   }
   log(`installing ${packages.join(" ")}`);
-  const env = { ...process.env, DEBIAN_FRONTEND: "noninteractive" };
-  await run("apt-get", ["update", "-qq"], { show: true, env });
-  const result = await run("apt-get", ["install", "-y", "-qq", "--no-install-recommends", ...packages], { env });
+  await aptGet(["update", "-qq"], { show: true });
+  const result = await aptGet(["install", "-y", "-qq", "--no-install-recommends", ...packages]);
   if (!result.ok) throw new EnvironmentError(`${command} failed:\n${result.stderr.trim()}`);
 }
 

@@ -1,6 +1,6 @@
 // @ts-check
 import { install, installBrowser, installTestTools, isInstalled } from "./packages.mjs";
-import { EnvironmentError, log } from "./shell.mjs";
+import { EnvironmentError, log, requiresAll } from "./shell.mjs";
 
 /** @import { Need } from "./packages.mjs" */
 
@@ -56,7 +56,7 @@ async function ifPossible(installing) {
   try {
     await installing;
   } catch (error) {
-    if (!(error instanceof EnvironmentError)) throw error;
+    if (!(error instanceof EnvironmentError) || requiresAll) throw error;
     log(error.message);
   }
 }

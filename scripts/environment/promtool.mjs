@@ -2,9 +2,9 @@
 import { mkdirSync, mkdtempSync, renameSync, rmSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
-import { isDebian, unpackPackages } from "./other-suites.mjs";
+import { allowsSkipping, unpackPackages } from "./other-suites.mjs";
 import { isInstalled } from "./packages.mjs";
-import { EnvironmentError, log } from "./shell.mjs";
+import { log } from "./shell.mjs";
 
 const suite = "bookworm";
 const cache = join(process.env["XDG_CACHE_HOME"] ?? join(homedir(), ".cache"), "quorate");
@@ -24,8 +24,7 @@ export async function preparePromtool() {
     await unpackPackages({ [suite]: ["prometheus"] }, work);
     renameSync(join(work, suite, "usr/bin/promtool"), unpacked);
   } catch (error) {
-    // On Debian the package is available, so CI must not pass without it.
-    if (!(error instanceof EnvironmentError) || (process.env["CI"] && isDebian())) throw error;
+    if (!allowsSkipping(error)) throw error;
     log(`Skipping the tests of the alerting rules: ${error.message}. To run them, put promtool in PATH`);
   } finally {
     rmSync(work, { recursive: true, force: true });

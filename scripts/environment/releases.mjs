@@ -4,9 +4,9 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, w
 import { homedir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { isDebian, unpackPackages } from "./other-suites.mjs";
+import { allowsSkipping, unpackPackages } from "./other-suites.mjs";
 import { installJava } from "./packages.mjs";
-import { EnvironmentError, log } from "./shell.mjs";
+import { EnvironmentError, log, requiresAll } from "./shell.mjs";
 
 /**
  * The ZooKeeper releases that tests run as local processes, each with the Debian suite that has it and the names of its
@@ -61,13 +61,17 @@ function hashOf(file) {
  */
 export async function prepareReleases() {
   const given = process.env["ZOOKEEPER_RELEASES"];
-  if (given !== undefined) return { ZOOKEEPER_RELEASES: given };
+  if (given !== undefined) {
+    const missing = Object.keys(releases).filter((release) => !existsSync(join(given, release)));
+    if (requiresAll && missing.length > 0)
+      throw new EnvironmentError(`ZOOKEEPER_RELEASES must also contain ${missing.join(", ")}, got ${given}`);
+    return { ZOOKEEPER_RELEASES: given };
+  }
   try {
     if (!existsSync(unpacked)) await unpackReleases();
     return { ZOOKEEPER_RELEASES: unpacked };
   } catch (error) {
-    // On Debian the releases are available, so CI must not pass without them.
-    if (!(error instanceof EnvironmentError) || (process.env["CI"] && isDebian())) throw error;
+    if (!allowsSkipping(error)) throw error;
     log(
       `Skipping the tests on ZooKeeper ${Object.keys(releases).join(", ")}: ${error.message}. To run them, unpack each release into a directory named after its version, and set ZOOKEEPER_RELEASES to the parent directory`,
     );

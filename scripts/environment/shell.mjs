@@ -4,6 +4,9 @@ import { spawn } from "node:child_process";
 /** A problem with the machine that the user has to fix. The message says how. */
 export class EnvironmentError extends Error {}
 
+/** Whether the run must have every prerequisite, instead of skipping the tests that lack one. See test/README.md. */
+export const requiresAll = process.env["QUORATE_REQUIRE_ALL"] === "true";
+
 /** Messages go to stderr: stdout carries the KEY=VALUE lines only. @param {string} message */
 export function log(message) {
   process.stderr.write(`${message}\n`);

@@ -33,6 +33,7 @@ const assignments: Readonly<Record<string, Assignment>> = {
       // Need openssl and git.
       "packages/quorate/test/cli/text.test.ts",
       "test/docs/documents.test.ts",
+      "test/tooling/summary.test.ts",
     ],
   },
   embedded: {
