@@ -10,6 +10,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { codeBlocks } from "../docs/documents.ts";
 import { bundled } from "../support/bundled.ts";
 import { eventually } from "../support/eventually.ts";
+import { skipWithout } from "../support/platform.ts";
 import { RunningProcess } from "../support/running-process.ts";
 import { ownChroot } from "./support.ts";
 
@@ -35,6 +36,7 @@ async function program(): Promise<string> {
 }
 
 test("the program of service.md loses no request and repeats no job in a rolling restart, and hands over after a crash", async () => {
+  skipWithout("POSIX signals");
   const file = await program();
   const { servers, client } = await ownChroot();
   await client.create("/config/orders", '{"drainMs":2000}', { parents: true });

@@ -4,6 +4,7 @@ import type { ZooKeeperEnsemble } from "@quorate/testing";
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from "vitest";
 import { startEnsemble } from "../support/ensembles.ts";
 import { eventually } from "../support/eventually.ts";
+import { skipWithout } from "../support/platform.ts";
 import { settledResult, statesOf } from "./support/recorders.ts";
 import { Routes } from "./support/routes.ts";
 import { isLive, memberOf, membersServing } from "./support/server-view.ts";
@@ -49,6 +50,7 @@ test.each([
 ] as const)(
   "close() while %s settles all pending calls and lets the process exit",
   async (name, fault, state, sessionTimeoutMs) => {
+    skipWithout("POSIX signals");
     const root = `/closed ${name}`;
     await observer.create(root, "0");
     await using worker = await Worker.start<Report>(

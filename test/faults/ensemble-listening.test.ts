@@ -8,9 +8,10 @@ import { expect, test } from "vitest";
 import { startEnsemble } from "../support/ensembles.ts";
 import { childServers } from "../support/leftovers.ts";
 import { type Listening, listening, listeningOf } from "../support/listening.ts";
+import { skipWithout } from "../support/platform.ts";
 import { providersHere } from "../support/providers.ts";
 
-const providers = process.platform === "linux" ? await providersHere() : [];
+const providers = await providersHere();
 
 /** The published ports of containers, or all listening ports of processes. */
 async function socketsOf(label: string, pids: readonly string[]): Promise<readonly Listening[]> {
@@ -27,6 +28,7 @@ async function socketsOf(label: string, pids: readonly string[]): Promise<readon
 }
 
 test.each(providers)("ZooKeeperEnsemble members listen only on loopback, provider %s", async (provider) => {
+  skipWithout("/proc");
   const mark = `${process.pid}-listening`;
   const config = { "admin.enableServer": true, "admin.serverPort": 0 };
   await using ensemble = await startEnsemble({
@@ -43,6 +45,7 @@ test.each(providers)("ZooKeeperEnsemble members listen only on loopback, provide
 });
 
 test.each(providers)("LocalCluster members listen only on loopback, provider %s", async (provider) => {
+  skipWithout("/proc");
   const directory = await mkdtemp(join(tmpdir(), "quorate-listening-"));
   const mark = `${process.pid}-local-cluster`;
   try {

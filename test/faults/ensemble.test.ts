@@ -3,11 +3,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect } from "@quorate/core";
 import type { MemberMode, ZooKeeperEnsemble } from "@quorate/testing";
-import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { queryServer } from "../../packages/testing/src/ensemble/ensemble-member.ts";
 import { startEnsemble } from "../support/ensembles.ts";
 import { eventually } from "../support/eventually.ts";
 import { childServers, dockerLeftovers } from "../support/leftovers.ts";
+import { skipWithout } from "../support/platform.ts";
 import { providersHere } from "../support/providers.ts";
 
 const providers = await providersHere();
@@ -208,6 +209,10 @@ describe.each(providers)("no containers, processes or files remain, provider %s"
     await rm(directory, { recursive: true });
   });
 
+  beforeEach(() => {
+    if (provider === "process") skipWithout("/proc");
+  });
+
   async function start(options: Parameters<typeof startEnsemble>[0] = {}): Promise<ZooKeeperEnsemble> {
     return startEnsemble({ provider, labels: { "org.quorate.test": directory }, ...options });
   }
@@ -216,7 +221,8 @@ describe.each(providers)("no containers, processes or files remain, provider %s"
     const containers = provider === "docker" ? await dockerLeftovers(label()) : [];
     // Testcontainers keeps its own lock file once the process has used it.
     const files = (await readdir(directory)).filter((name) => !/^testcontainers-.*\.lock$/.test(name));
-    return [...containers, ...(await childServers()), ...files];
+    const servers = provider === "process" ? await childServers() : [];
+    return [...containers, ...servers, ...files];
   }
 
   test("after close(), even with killed, partitioned and paused members", async () => {

@@ -4,6 +4,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
 import { contendersAt, waitForContenders } from "../support/lock-queue.ts";
 import { observing } from "../support/observing.ts";
+import { skipWithout } from "../support/platform.ts";
 import { type Servers, startServers } from "../support/servers.ts";
 import { isLive } from "./support/server-view.ts";
 import { Worker } from "./support/worker.ts";
@@ -21,6 +22,7 @@ afterAll(async () => {
 });
 
 test("a process frozen past its session timeout sees its lease as lost, and its writes are rejected", async () => {
+  skipWithout("POSIX signals");
   await using observer = await connect(ensemble.connectString, observing);
   await observer.create("/guarded", "before");
   await using worker = await Worker.start<Report>("frozen-holder.ts", ["/frozen", "/guarded"], ensemble.connectString);
@@ -56,6 +58,7 @@ test("a process frozen past its session timeout sees its lease as lost, and its 
 });
 
 test("a waiter frozen past its session timeout does not run its callback on a stale notification", async () => {
+  skipWithout("POSIX signals");
   await using observer = await connect(ensemble.connectString, observing);
   const paths = Array.from({ length: 8 }, (_, index) => `/waited-${index}`);
   const acquireAll = (): Promise<Lease[]> =>

@@ -10,6 +10,7 @@ import { type Dispatcher, request } from "undici";
 import { afterEach, beforeEach, describe, expect, inject, onTestFinished, test, vi } from "vitest";
 import { eventually } from "../support/eventually.ts";
 import { HttpBackend } from "../support/http-backend.ts";
+import { platformHas } from "../support/platform.ts";
 import { type RefusingPort, refusingPort } from "../support/refusing-port.ts";
 
 const { members } = inject("zookeeper");
@@ -65,7 +66,7 @@ function fromFile(options: DiscoverOptions = {}): Promise<Service> {
 describe("discover() with snapshotFile", () => {
   test("starts from the file while no server is reachable, and applies its own filter", async () => {
     await saved("a", "b");
-    expect((await stat(snapshotFile)).mode & 0o777).toBe(0o600);
+    if (platformHas("POSIX file modes")) expect((await stat(snapshotFile)).mode & 0o777).toBe(0o600);
     const service = await fromFile({ timeoutMs: undefined });
     expect([stateOf(service), service.pick()?.port]).toEqual(["snapshot stale: a,b", 1]);
     const filtered = await fromFile({ snapshotAfterMs: 600_000, filter: ({ id }) => id === "b" });

@@ -4,7 +4,8 @@ import { once } from "node:events";
 import { mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, test } from "vitest";
+import { skipWithout } from "../support/platform.ts";
 
 let directory: string;
 let daemon: ChildProcess;
@@ -27,18 +28,18 @@ async function isDaemonRunning(): Promise<boolean> {
   return /\(dockerd\) [^Z]/.test(await readFile(`/proc/${daemon.pid}/stat`, "utf8").catch(() => ""));
 }
 
-describe.runIf(process.platform === "linux")("in-test-environment.mjs", () => {
+describe("in-test-environment.mjs", () => {
   beforeEach(async () => {
+    skipWithout("/proc");
     directory = await mkdtemp(join(tmpdir(), "quorate-environment-"));
     await writeProgram("docker", '[ "$1" != images ] || echo image');
     await writeProgram("dockerd", "read line");
     daemon = spawn(join(directory, "dockerd"));
     await once(daemon, "spawn");
-  });
-
-  afterEach(async () => {
-    daemon.kill("SIGKILL");
-    await rm(directory, { recursive: true });
+    return async () => {
+      daemon.kill("SIGKILL");
+      await rm(directory, { recursive: true });
+    };
   });
 
   test.for([0, 3])("stops the daemon that it started when the command exits with %i", async (exitCode) => {

@@ -4,6 +4,7 @@ import { connect } from "node:net";
 import { Mutex } from "@quorate/lock";
 import { afterAll, expect, test } from "vitest";
 import { eventually } from "../../support/eventually.ts";
+import { skipWithout } from "../../support/platform.ts";
 import { refusingPort } from "../../support/refusing-port.ts";
 import { portOf, requestOrder, ServiceSamples } from "../service-samples.ts";
 import { Stage } from "./stage.ts";
@@ -13,7 +14,8 @@ const samples = new ServiceSamples();
 afterAll(() => samples[Symbol.dispose]());
 
 // Only Linux routes all of 127.0.0.0/8 to loopback.
-test.runIf(process.platform === "linux")("the Fastify sample responds at an address other than localhost", async () => {
+test("the Fastify sample responds at an address other than localhost", async () => {
+  skipWithout("127.0.0.2");
   await using stage = await Stage.open();
   await using running = await samples.start("Fastify", stage.server.connectString);
   const port = await portOf(running);

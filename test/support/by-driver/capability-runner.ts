@@ -1,5 +1,5 @@
 import { subscribe } from "node:diagnostics_channel";
-import { relative } from "node:path";
+import { relative, sep } from "node:path";
 import { type RunnerTask, type RunnerTestCase, type RunnerTestFile, TestRunner } from "vitest";
 import { type Need, needs } from "./needs.ts";
 
@@ -119,7 +119,9 @@ function projectOf(file: RunnerTestFile): string {
 
 /** Such as `integration/lock`. */
 function suiteOf(file: RunnerTestFile): string {
-  return relative("test", file.name).replace(/\.test\.ts$/, "");
+  return relative("test", file.name)
+    .replaceAll(sep, "/")
+    .replace(/\.test\.ts$/, "");
 }
 
 function titlesBelow(task: RunnerTask): string[] {

@@ -1,6 +1,7 @@
 import { chmod, mkdir, readdir, readFile, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { beforeEach, describe, expect, test } from "vitest";
+import { skipWithout } from "../../../../test/support/platform.ts";
 import type { ConfigSnapshotError } from "../../src/errors.ts";
 import { type Binding, SnapshotFile, type SnapshotNode } from "../../src/live/snapshot.ts";
 import { temporaryDirectory } from "../support/servers.ts";
@@ -34,6 +35,7 @@ async function saved(nodes: readonly SnapshotNode[] = [node("hunter2")]): Promis
 }
 
 test("save() writes a file that only its owner can read, and leaves no temporary file", async () => {
+  skipWithout("POSIX file modes");
   const before = Date.now();
   await saved();
   const snapshot = await open().read();
@@ -45,6 +47,7 @@ test("save() writes a file that only its owner can read, and leaves no temporary
 });
 
 test("save() replaces a world-readable file with a private one", async () => {
+  skipWithout("POSIX file modes");
   await saved();
   await chmod(file, 0o644);
   await saved();

@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import tty from "node:tty";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { skipWithout } from "../../../../test/support/platform.ts";
 import { type ChildOptions, runChild } from "../../src/cli/child.ts";
 import { Interrupt } from "../../src/cli/interrupt.ts";
 
@@ -35,6 +36,7 @@ test("runChild() does not start the command after an interruption", async () => 
 });
 
 test("runChild() does not forward Ctrl-C on a terminal, which has already delivered it", async () => {
+  skipWithout("POSIX commands");
   const kill = vi.spyOn(process, "kill");
   const right = new AbortController();
   const running = runChild(["sleep", "600"], { ...options, leaseSignal: right.signal });
@@ -47,6 +49,7 @@ test("runChild() does not forward Ctrl-C on a terminal, which has already delive
 });
 
 test("runChild() forwards a Ctrl-C that arrived while the child was starting", async () => {
+  skipWithout("POSIX commands");
   const running = runChild(["sleep", "600"], options);
   // The event loop delivers signals between two rounds of setImmediate().
   await new Promise(setImmediate);

@@ -1,6 +1,7 @@
 import { constants } from "node:os";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
+import { skipWithout } from "../../../../test/support/platform.ts";
 import { Interrupt } from "../../src/cli/interrupt.ts";
 
 const signals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
@@ -19,6 +20,7 @@ afterEach(() => {
 });
 
 test.each(signals)("Interrupt aborts on %s with status 128 plus the signal number", async (name) => {
+  skipWithout("POSIX signals");
   const interrupt = new Interrupt();
   try {
     expect(interrupt.signal.aborted).toBe(false);
@@ -34,6 +36,7 @@ test.each(signals)("Interrupt aborts on %s with status 128 plus the signal numbe
 });
 
 test("Interrupt ignores signals after close()", async () => {
+  skipWithout("POSIX signals");
   const interrupt = new Interrupt();
   interrupt.close();
   process.kill(process.pid, "SIGHUP");

@@ -4,9 +4,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { makeCertificates } from "../../../../test/support/certificates.ts";
+import { skipWithout } from "../../../../test/support/platform.ts";
 import { renewableTlsOf } from "../../src/cli/tls-files.ts";
 
 test("renewableTlsOf() rereads files for each connection, but reads a pipe only once", async () => {
+  skipWithout("POSIX commands");
   const [first, second] = [await makeCertificates(), await makeCertificates()];
   const directory = await mkdtemp(join(tmpdir(), "quorate-renewed-"));
   try {

@@ -5,6 +5,7 @@ import type { Client } from "@quorate/core";
 import type { EmbeddedServer } from "@quorate/testing";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
+import { skipWithout } from "../../../../test/support/platform.ts";
 import { useClient } from "../../../../test/support/use-server.ts";
 import { Call, call } from "../support/call.ts";
 
@@ -44,12 +45,14 @@ test.each([
   ["the editor is missing", "no-such-editor", 8],
   ["the editor removed the file", "rm", 8],
 ])("config edit deletes its temporary file when %s", async (_when, editor, status) => {
+  skipWithout("POSIX commands");
   vi.stubEnv("EDITOR", editor);
   expect(await call(edit, server)).toMatchObject({ status });
   expect(await readdir(temporary)).toEqual([]);
 });
 
 test("config edit keeps the edited file if the editor fails after saving", async () => {
+  skipWithout("POSIX commands");
   vi.stubEnv("EDITOR", "f() { printf 2 > $1; return 1; }; f");
   const { status, stderr } = await call(edit, server);
   expect(status).toBe(8);
@@ -58,6 +61,7 @@ test("config edit keeps the edited file if the editor fails after saving", async
 });
 
 test("config edit prefers $VISUAL to $EDITOR unless it is empty", async () => {
+  skipWithout("POSIX commands");
   vi.stubEnv("EDITOR", "printf 2 >");
   vi.stubEnv("VISUAL", "printf 3 >");
   await call(edit, server);
@@ -68,6 +72,7 @@ test("config edit prefers $VISUAL to $EDITOR unless it is empty", async () => {
 });
 
 test("config edit ignores Ctrl-C while the editor is open", async () => {
+  skipWithout("POSIX commands");
   const mayEnd = join(directory, "may-end");
   const script = `echo > ${directory}/open; until [ -e ${mayEnd} ]; do sleep 0.05; done; printf 2 >`;
   vi.stubEnv("EDITOR", script);

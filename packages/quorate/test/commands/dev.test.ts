@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { ConnectError, connect, digestAcl, readAcl } from "@quorate/core";
 import { EmbeddedServer } from "@quorate/testing";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { skipWithout } from "../../../../test/support/platform.ts";
 import { type RefusingPort, refusingPort } from "../../../../test/support/refusing-port.ts";
 import { Call, call } from "../support/call.ts";
 
@@ -36,6 +37,7 @@ test("dev prints its address, serves until Ctrl-C, and frees the port", async ()
 });
 
 test("dev runs a command with QUORATE_CONNECT set and returns its exit status", async () => {
+  skipWithout("POSIX commands");
   const file = join(directory, "connect");
   const script = `printf %s "$QUORATE_CONNECT" > ${file}; exit 42`;
   expect(await call(["dev", "--port", "0", "--", "sh", "-c", script], closedPort)).toMatchObject({

@@ -6,6 +6,7 @@ import { Mutex } from "@quorate/lock";
 import type { EmbeddedServer } from "@quorate/testing";
 import { afterEach, expect, test, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
+import { skipWithout } from "../../../../test/support/platform.ts";
 import { useClient } from "../../../../test/support/use-server.ts";
 import { Call, type Called, call } from "../support/call.ts";
 
@@ -71,6 +72,7 @@ test.each([
 });
 
 test("config edit does not overwrite a znode that was recreated with the same version", async () => {
+  skipWithout("POSIX commands");
   await client.create("/app", "1");
   const mayEnd = join(directory, "may-end");
   vi.stubEnv("TMPDIR", directory);

@@ -4,6 +4,7 @@ import { gunzipSync, gzipSync } from "node:zlib";
 import { type Client, connect, creatorAcl } from "@quorate/core";
 import type { EmbeddedServer } from "@quorate/testing";
 import { afterEach, describe, expect, test, vi } from "vitest";
+import { skipWithout } from "../../../../test/support/platform.ts";
 import { useClient } from "../../../../test/support/use-server.ts";
 import { call } from "../support/call.ts";
 
@@ -106,6 +107,7 @@ test.each([
 });
 
 test("config get, edit and set keep a configuration that Curator compressed in gzip", async () => {
+  skipWithout("POSIX commands");
   await client.create("/zipped", gzipSync("1"));
   expect(await call(["config", "get", "/zipped"], server)).toMatchObject({ status: 0, stdout: "1" });
   vi.stubEnv("VISUAL", "printf 2 >");

@@ -7,6 +7,7 @@ import type { EmbeddedServer } from "@quorate/testing";
 import { expect, test } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { waitForContenders } from "../../../../test/support/lock-queue.ts";
+import { skipWithout } from "../../../../test/support/platform.ts";
 import { useClient } from "../../../../test/support/use-server.ts";
 import { Call, call } from "../support/call.ts";
 
@@ -20,6 +21,7 @@ useClient((scene) => {
 
 /** Runs a script under the lock. It ignores SIGTERM but records it, and exits with status 0 after `finish()`. */
 async function hold(path: string, ...flags: string[]): Promise<Holder> {
+  skipWithout("POSIX commands");
   const file = join(directory, path);
   const script = `exec 2>/dev/null; trap 'touch "$0.term"' TERM; touch "$0"; while test -e "$0"; do sleep 0.05; done`;
   const running = new Call(["lock", path, ...flags, "--", "sh", "-c", script, file], server);

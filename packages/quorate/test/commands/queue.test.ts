@@ -6,6 +6,7 @@ import { Queue } from "@quorate/sync";
 import { EmbeddedServer } from "@quorate/testing";
 import { expect, test } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
+import { skipWithout } from "../../../../test/support/platform.ts";
 import { useServer } from "../../../../test/support/use-server.ts";
 import { Call, call } from "../support/call.ts";
 
@@ -95,6 +96,7 @@ test("queue take exits with status 7 on timeout", async () => {
 });
 
 test("queue work dead-letters an item after --max-attempts, and queue retry requeues it", async () => {
+  skipWithout("POSIX commands");
   const log = join(directory, "log");
   for (const item of ["1", "2"]) await call(["queue", "put", "/work", item], server);
   const script = `item=$(cat); echo "$item $QUORATE_ATTEMPT $QUORATE_PATH" >> ${log}; test "$item" = 2`;
@@ -191,6 +193,7 @@ async function loseResponse(meanwhile: () => Promise<unknown>): Promise<void> {
 }
 
 test("queue work warns and continues if the outcome of an ack is unknown", async () => {
+  skipWithout("POSIX commands");
   const [ready, go] = [join(directory, "ready"), join(directory, "go")];
   await call(["queue", "put", "/doubt", "1"], server);
   const script = `touch ${ready}; while ! test -e ${go}; do sleep 0.05; done`;

@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { connect } from "@quorate/core";
 import type { EmbeddedServer } from "@quorate/testing";
 import { expect, test, vi } from "vitest";
+import { skipWithout } from "../../../../test/support/platform.ts";
 import { useServer } from "../../../../test/support/use-server.ts";
 import { Call, call } from "../support/call.ts";
 
@@ -18,6 +19,7 @@ test.each([
   ["lead", ["/of-lead"], "/of-lead"],
   ["register", ["svc", "--port", "1", "--id", "one"], "/services/svc/one"],
 ])("%s sets QUORATE_PATH for its command", async (command, args, path) => {
+  skipWithout("POSIX commands");
   const file = join(directory, command);
   const script = `printf %s "$QUORATE_PATH" > ${file}`;
   expect(await call([command, ...args, "--", "sh", "-c", script], server)).toMatchObject({ status: 0 });
@@ -25,6 +27,7 @@ test.each([
 });
 
 test.each(["lock", "lead"])("%s releases its lease explicitly when the command exits", async (command) => {
+  skipWithout("POSIX commands");
   const deletion = server.failNext({ op: ["delete", "multi"], path: /^\/given-back\/.*\d{10}$/, when: "after" });
   expect(await call([command, "/given-back", "--", "true"], server)).toMatchObject({ status: 0 });
   expect(deletion.state).toBe("dropped");
@@ -56,6 +59,7 @@ test.each([
 });
 
 test("register unregisters the instance before it signals the command", async () => {
+  skipWithout("POSIX commands");
   const isThere = (): boolean => server.snapshot().znodes.some(({ path }) => path === "/services/leaving/one");
   const registering = new Call(["register", "leaving", "--port", "1", "--id", "one", "--", "sleep", "600"], server);
   await registering.says("registered");

@@ -5,6 +5,7 @@ import { readSchedule, Schedule } from "@quorate/schedule";
 import type { EmbeddedServer } from "@quorate/testing";
 import { expect, test } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
+import { skipWithout } from "../../../../test/support/platform.ts";
 import { useServer } from "../../../../test/support/use-server.ts";
 import { Call, call } from "../support/call.ts";
 
@@ -16,6 +17,7 @@ useServer((scene) => {
 });
 
 test("schedule runs the command with QUORATE_FIRE set until Ctrl-C, and records each run", async () => {
+  skipWithout("POSIX commands");
   const file = join(directory, "fires");
   const script = `echo "$QUORATE_PATH $QUORATE_FIRE $QUORATE_FENCING_TOKEN" >> ${file}; test $(wc -l < ${file}) != 2`;
   const args = ["schedule", "/of-a", "--every", "200ms", "--catch-up", "all", "--id", "a", "--", "sh", "-c", script];

@@ -153,7 +153,7 @@ test.each([
 test("lock accepts a configuration, and the parent of another lock", async () => {
   await write([1], 2);
   await using _lease = await new Mutex(client, "/c/app/inner").acquire();
-  expect(await quorate("lock", "/c/app", "--", "true")).toMatchObject({ status: 0 });
+  expect(await quorate("lock", "/c/app", "--", process.execPath, "-e", "0")).toMatchObject({ status: 0 });
 });
 
 test.each(["digest:ada:pw \n", "\ufeff# ops\r\n\tdigest:ada:pw\t\u00a0\r\n\r\n", "digest : ada : pw"])(

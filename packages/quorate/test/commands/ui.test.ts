@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { EmbeddedServer } from "@quorate/testing";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
+import { skipWithout } from "../../../../test/support/platform.ts";
 import { Call, call } from "../support/call.ts";
 
 let server: EmbeddedServer;
@@ -55,7 +56,8 @@ test("ui serves only requests with its token cookie, host and origin, until Ctrl
   await expect(get(page)).rejects.toMatchObject({ code: "ECONNREFUSED" });
 });
 
-test.skipIf(process.platform !== "linux")("ui opens the browser with a single-use URL", async () => {
+test("ui opens the browser with a single-use URL", async () => {
+  skipWithout("xdg-open");
   const directory = await mkdtemp(join(tmpdir(), "quorate-ui-"));
   const [opener, visited] = [join(directory, "xdg-open"), join(directory, "visited")];
   await writeFile(opener, `#!/bin/sh\nprintf %s "$1" > ${visited}.new && mv ${visited}.new ${visited}\n`);

@@ -2,6 +2,7 @@ import { appendFile, chmod, mkdtemp, readFile, rm, stat } from "node:fs/promises
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { skipWithout } from "../../../../../test/support/platform.ts";
 import { appendHistory, isSafeToSave, loadHistory, maxHistoryLines } from "../../../src/commands/shell/terminal.ts";
 
 let directory: string;
@@ -15,6 +16,7 @@ afterAll(() => rm(directory, { recursive: true, force: true }));
 const modeOf = async (path: string): Promise<number> => (await stat(path)).mode & 0o777;
 
 test("the shell saves its history in a file that only the owner can read", async () => {
+  skipWithout("POSIX file modes");
   const file = join(directory, "state", "lines");
   expect(loadHistory(file)).toEqual([]);
   for (const line of ["ls /", "get /a"]) appendHistory(file, line);
@@ -40,6 +42,7 @@ test.each([
 });
 
 test("earlierLines() restricts the permissions of the history file and truncates it", async () => {
+  skipWithout("POSIX file modes");
   const file = join(directory, "long");
   await appendFile(file, Array.from({ length: 2 * maxHistoryLines + 1 }, (_, index) => `get /${index}\n`).join(""));
   await chmod(file, 0o644);
