@@ -1,4 +1,4 @@
-import { type ChildProcess, spawn } from "node:child_process";
+import type { ChildProcess } from "node:child_process";
 import { constants } from "node:os";
 import { isatty } from "node:tty";
 import type { Lease } from "@quorate/core";
@@ -10,6 +10,8 @@ import { parseDuration } from "./option-values.ts";
 import { messageOf } from "./output.ts";
 import type { Run } from "./run.ts";
 import { safeLine } from "./safe-text.ts";
+import { spawnProgram } from "./spawn.ts";
+import { killProcessTree } from "./windows-process-tree.ts";
 
 export interface ChildOptions {
   readonly env: Readonly<Record<string, string>>;
@@ -27,7 +29,8 @@ export interface ChildOptions {
 
 /**
  * Runs a command with inherited stdio and resolves with its exit status. It never resolves before the command has
- * exited, so the caller cannot release its lease too early.
+ * exited, so the caller cannot release its lease too early. Windows has no signals: there, stopping the command
+ * terminates its process tree immediately.
  *
  * @throws CommandError if the command cannot be started, or the abort reason if a signal arrived first
  */
@@ -36,16 +39,21 @@ export async function runChild(argv: readonly string[], options: ChildOptions): 
   const [program = "", ...args] = argv;
   // On a terminal, the child must stay in the foreground process group. Otherwise it gets its own group, so that
   // signals also reach its descendants.
-  const hasOwnGroup = !isatty(0);
-  const child = spawn(program, args, {
-    stdio: [options.input === undefined ? inheritedStdin(hasOwnGroup) : "pipe", "inherit", "inherit"],
+  const isWindows = process.platform === "win32";
+  const hasOwnGroup = !isWindows && !isatty(0);
+  const child = spawnProgram(program, args, {
+    stdio: [options.input === undefined ? inheritedStdin(!isatty(0)) : "pipe", "inherit", "inherit"],
     env: { ...process.env, ...options.env },
     detached: hasOwnGroup,
   });
   const ended = exitStatusOf(child, program);
   // The child may exit without reading all of its input.
   child.stdin?.on("error", () => {}).end(options.input);
-  const send = (signal: NodeJS.Signals): void => sendSignal(child, hasOwnGroup, signal);
+  const terminations: Promise<void>[] = [];
+  const send = (signal: NodeJS.Signals): void => {
+    if (isWindows) terminations.push(killProcessTree(child));
+    else sendSignal(child, hasOwnGroup, signal);
+  };
   let timer: NodeJS.Timeout | undefined;
   const onLost = (): void => {
     send("SIGTERM");
@@ -82,6 +90,7 @@ export async function runChild(argv: readonly string[], options: ChildOptions): 
     process.off("exit", onExit);
     clearTimeout(timer);
     for (const [signal, listener] of subscriptions) signal.removeEventListener("abort", listener);
+    await Promise.all(terminations);
   }
 }
 
@@ -119,7 +128,7 @@ export interface LeaseOptions {
 }
 
 export const leaseDetails: string =
-  "The command runs with QUORATE_PATH and QUORATE_FENCING_TOKEN set. If the lease is lost, it receives SIGTERM, then SIGKILL after --kill-after. Exits with the command's status, or 123 if the lease was lost, 124 if it was not acquired in time, 125 on any other error before the command started, 126 if the command is not executable, 127 if it is not found.";
+  "The command runs with QUORATE_PATH and QUORATE_FENCING_TOKEN set. If the lease is lost, it receives SIGTERM, then SIGKILL after --kill-after; on Windows, its process tree is terminated immediately. Exits with the command's status, or 123 if the lease was lost, 124 if it was not acquired in time, 125 on any other error before the command started, 126 if the command is not executable, 127 if it is not found.";
 
 /** Leaves a quarter of the default session timeout between the local detection of a loss and the next holder. */
 const defaultKillAfterMs = 2000;

@@ -1,4 +1,3 @@
-import { spawn } from "node:child_process";
 import { createReadStream } from "node:fs";
 import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -12,6 +11,7 @@ import { decodeText } from "../../cli/input-text.ts";
 import { parseCount } from "../../cli/option-values.ts";
 import { checkRecipePath } from "../../cli/recipe-path.ts";
 import { safeLine } from "../../cli/safe-text.ts";
+import { spawnEditor } from "../../cli/spawn.ts";
 import { requireStat } from "../../cli/stat.ts";
 import { addConfigOptions, type ConfigOptions, openConfig, versionJson } from "./store.ts";
 import { assertWritable, detectFormat, fallbackFormat } from "./validation.ts";
@@ -171,9 +171,8 @@ async function editedFile(text: string, extension: string): Promise<EditedFile> 
 
 /** Opens $VISUAL or $EDITOR and waits for it. @throws CommandError if the editor fails */
 async function edit(path: string): Promise<void> {
-  const editor = process.env["VISUAL"] || process.env["EDITOR"] || "vi";
-  // As in Git, the variable may include arguments.
-  const child = spawn("sh", ["-c", `${editor} "$@"`, editor, path], { stdio: "inherit" });
+  const editor = process.env["VISUAL"] || process.env["EDITOR"] || (process.platform === "win32" ? "notepad" : "vi");
+  const child = spawnEditor(editor, path);
   const status = await new Promise<number | null>((resolve, reject) => {
     child.once("error", reject);
     child.once("exit", resolve);

@@ -6,7 +6,7 @@ import { EnsembleError } from "../../errors.ts";
 import type { ProxyTarget } from "../../proxy/proxied-connection.ts";
 import type { BackendMember } from "../backend.ts";
 import { isFree } from "../free-ports.ts";
-import type { ProcessCommand } from "../process/member.ts";
+import { assertCanPause, type ProcessCommand } from "../process/member.ts";
 import { waitFor, waitUntilStopped } from "../wait.ts";
 
 const stopTimeoutMs = 10_000;
@@ -49,7 +49,12 @@ export class DetachedMember implements BackendMember {
     await this.#untilPortIsFree();
     const { program, args, logFile } = this.#command;
     const log = openSync(logFile, "a");
-    const child = spawn(program, args, { detached: true, stdio: ["ignore", log, log], env: inUtf8(process.env) });
+    const child = spawn(program, args, {
+      detached: true,
+      windowsHide: true,
+      stdio: ["ignore", log, log],
+      env: inUtf8(process.env),
+    });
     closeSync(log);
     await new Promise<void>((resolve, reject) => {
       child.once("spawn", resolve);
@@ -71,11 +76,13 @@ export class DetachedMember implements BackendMember {
   }
 
   async pause(): Promise<void> {
+    assertCanPause(this.#id);
     const pid = await this.#signal("SIGSTOP");
     if (pid !== undefined) await waitUntilStopped(pid);
   }
 
   async resume(): Promise<void> {
+    assertCanPause(this.#id);
     await this.#signal("SIGCONT");
   }
 
@@ -122,8 +129,11 @@ function inUtf8(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
 /** Empty for a process that does not exist or has ended. */
 async function commandLineOf(pid: number): Promise<string> {
   if (process.platform === "linux") return readFile(`/proc/${pid}/cmdline`, "utf8").catch(() => "");
-  const { stdout } = await promisify(execFile)("ps", ["-ww", "-o", "command=", "-p", String(pid)]).catch(() => ({
-    stdout: "",
-  }));
+  const query = `[Console]::OutputEncoding = [Text.Encoding]::UTF8; (Get-CimInstance Win32_Process -Filter 'ProcessId=${pid}').CommandLine`;
+  const [program, args] =
+    process.platform === "win32"
+      ? ["powershell.exe", ["-NoProfile", "-NonInteractive", "-Command", query]]
+      : ["ps", ["-ww", "-o", "command=", "-p", String(pid)]];
+  const { stdout } = await promisify(execFile)(program, args, { windowsHide: true }).catch(() => ({ stdout: "" }));
   return stdout;
 }

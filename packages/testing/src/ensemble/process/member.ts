@@ -38,6 +38,12 @@ function endWithThisProcess(child: ChildProcess): void {
   });
 }
 
+/** @throws EnsembleError on Windows, which has no SIGSTOP */
+export function assertCanPause(memberId: number): void {
+  if (process.platform !== "win32") return;
+  throw new EnsembleError(`cannot pause or resume member ${memberId}: on Windows, that needs Docker`, { memberId });
+}
+
 /** A member as a child process. */
 export class ProcessMember implements BackendMember {
   readonly #id: number;
@@ -101,11 +107,13 @@ export class ProcessMember implements BackendMember {
   }
 
   async pause(): Promise<void> {
+    assertCanPause(this.#id);
     const pid = this.#signal("SIGSTOP");
     await waitUntilStopped(pid);
   }
 
   async resume(): Promise<void> {
+    assertCanPause(this.#id);
     this.#signal("SIGCONT");
   }
 
