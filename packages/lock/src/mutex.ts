@@ -89,7 +89,7 @@ export class Mutex extends Lock<AcquireOptions> {
 
   #runAsOwner<T>(callback: (lease: Lease) => Promise<T> | T, options: AcquireOptions & LockRunOptions): Promise<T> {
     const owners = this.#owners;
-    if (owners === undefined) return super.run(callback, options);
+    if (owners === undefined || options === null) return super.run(callback, options);
     const owner = owners.ownerOf(options) ?? Symbol(`holder of ${this.path}`);
     return super.run((lease) => owners.run(owner, lease, callback), withOwner(options, owner));
   }

@@ -138,6 +138,7 @@ export abstract class ModeLock<Held extends Lease = Lease> extends Lock<ReadWrit
     callback: (lease: Held) => Promise<T> | T,
     options: ReadWriteAcquireOptions & LockRunOptions = {},
   ): Promise<T> {
+    if (options === null) return super.run(callback, options);
     const owner = this.owners.ownerOf(options) ?? Symbol(`holder of ${this.path}`);
     return super.run((lease) => this.owners.run(owner, lease, callback), withOwner(options, owner));
   }

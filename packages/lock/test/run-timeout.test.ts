@@ -205,6 +205,12 @@ describe("run() with runTimeoutMs", () => {
     await expect(new TenantMutex(a.client, "/l").run(hang, { tenant: 1 } as object)).rejects.toBe(error);
   });
 
+  it("is not read from null, which rejects like any other invalid options", async () => {
+    for (const lock of [new Mutex(a.client, "/l", { reentrant: true }), new ReadWriteLock(a.client, "/l").read]) {
+      await expect(lock.run(hang, null as never)).rejects.toMatchObject({ code: "INVALID_ARGUMENT" });
+    }
+  });
+
   it("accepts Infinity", async () => {
     const running = mutexOf(a).run(() => 1, { runTimeoutMs: Number.POSITIVE_INFINITY });
     await serveAll(a);
