@@ -146,3 +146,13 @@ test("run() processes items concurrently that were released, or whose lease it l
     );
     expect([...most.values()]).toEqual([4, 4, 4, 4]);
   }));
+
+test("run() gives items that were only released their last attempts concurrently", () =>
+  inVirtualTime(async (open) => {
+    const queue = new Queue<number>(await open(), "/queue", { maxAttempts: 2 });
+    await queue.putMany(range(4));
+    for (const item of await Promise.all(range(4).map(() => queue.take()))) await item.release();
+    const { callback, most } = overlaps(1_000);
+    await drain(queue, callback, { concurrency: 4 });
+    expect([...most.values()]).toEqual([4, 4, 4, 4]);
+  }));

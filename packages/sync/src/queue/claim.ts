@@ -60,6 +60,9 @@ export interface Claim {
   release(): Promise<void>;
 }
 
+/** A `refunded` attempt counts for its holder, but not on the servers. */
+type Attempt = "counted" | "refunded" | "none";
+
 /** `lost`: the claim had ended, and nothing was applied. `unknown`: it has ended, and the outcome is unproven. */
 export type Completion =
   | { readonly kind: "applied" }
@@ -77,6 +80,17 @@ export function completionOf(error: unknown, own: readonly string[]): Completion
 
 export function claimPath({ claims }: Layout, item: ItemName): string {
   return joinPath(claims, item.name);
+}
+
+/** Takes back one attempt of the item at `path`: see `attemptsSoFar()`. */
+export function addRefund<Target extends Effects>(
+  writes: Target,
+  { acl }: Layout,
+  path: string,
+  version: number,
+): Target {
+  const child = joinPath(path, "refund");
+  return writes.check(path, version).create(child, null, { acl }).delete(child);
 }
 
 /**
@@ -101,6 +115,7 @@ export class EphemeralClaim implements Claim {
   /** The czxid of the claim's znode, once it is known to have been created. */
   #czxid: bigint | undefined;
   #isCounted = false;
+  #refunds = 0;
   #isDelivered = false;
   #isEnded = false;
   #cancelRefundOnClose = (): void => {};
@@ -118,7 +133,7 @@ export class EphemeralClaim implements Claim {
   }
 
   get attempts(): number {
-    return attemptsSoFar(this.#read.item, this.#stat) + (this.#isCounted ? 0 : 1);
+    return attemptsSoFar(this.#read.item, this.#stat) + this.#refunds + (this.#isCounted ? 0 : 1);
   }
 
   get isCounted(): boolean {
@@ -140,14 +155,14 @@ export class EphemeralClaim implements Claim {
   /**
    * Claims the item in the state in which it was read. Unless this resolves with true, nothing is left behind.
    *
-   * @param counts whether the claim counts as an attempt
    * @param isWanted called before the claim is sent; false withdraws it
    * @returns false if another consumer has the item, or the item has changed or is gone
    */
-  async acquire(counts: boolean, isWanted?: () => boolean): Promise<boolean> {
+  async acquire(attempt: Attempt, isWanted?: () => boolean): Promise<boolean> {
+    this.#refunds = attempt === "refunded" ? 1 : 0;
     let isAcquired = false;
     try {
-      isAcquired = await this.#acquire(counts, isWanted);
+      isAcquired = await this.#acquire(attempt, isWanted);
     } catch (error) {
       if (!isConflict(error) && !(error instanceof ConnectionLossError)) throw error;
     } finally {
@@ -198,23 +213,26 @@ export class EphemeralClaim implements Claim {
     }
   }
 
-  async #acquire(counts: boolean, isWanted: Step["isWanted"]): Promise<boolean> {
+  async #acquire(attempt: Attempt, isWanted: Step["isWanted"]): Promise<boolean> {
     const { session, item, path, znode } = this.#read;
     const create = (writes: RecordedWrites): RecordedWrites =>
       writes.create(this.#path, this.#data, { mode: "ephemeral", acl: this.#layout.acl });
     // Counting writes the item's data back. That is safe in one step only if no other item can have this name.
-    if (counts && item.token !== undefined) {
+    const isOneStep = attempt === "counted" && item.token !== undefined;
+    if (isOneStep) {
       const result = await this.#count(create, isWanted);
       if (result !== "too-large") return result === "counted";
     }
 
     const writes = create(new RecordedWrites().check(path, znode.stat.version));
+    // Before the count, so that no crash finds the attempt counted, and apart from it, which would look like a release.
+    if (attempt === "refunded") addRefund(writes, this.#layout, path, znode.stat.version);
     const created = await this.#batcher.commit({ writes, isWanted, repair: this.#repair });
     if (created === undefined) return false;
     this.#czxid = created.zxid;
     const stat = await retryInSession(session, () => session.exists(path));
-    if (stat?.czxid !== znode.stat.czxid || stat.cversion !== znode.stat.cversion) return false;
-    if (counts && item.token === undefined) await this.#count((counting) => counting.check(this.#path));
+    if (stat?.czxid !== znode.stat.czxid || stat.cversion !== znode.stat.cversion + 2 * this.#refunds) return false;
+    if (attempt !== "none" && !isOneStep) await this.#count((counting) => counting.check(this.#path));
     return true;
   }
 
@@ -290,11 +308,9 @@ export class EphemeralClaim implements Claim {
     }
   }
 
-  /** Ends the claim without counting it: see `attemptsSoFar()`. */
+  /** Ends the claim without counting it. */
   #refund<Target extends Effects>(writes: Target, version: number): Target {
-    const { path } = this.#read;
-    const child = joinPath(path, "refund");
-    return writes.check(path, version).delete(this.#path).create(child, null, { acl: this.#layout.acl }).delete(child);
+    return addRefund(writes, this.#layout, this.#read.path, version).delete(this.#path);
   }
 
   /**

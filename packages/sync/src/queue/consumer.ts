@@ -1,4 +1,4 @@
-import { type Client, systemRandom } from "@quorate/core";
+import { type Client, NoAuthError, systemRandom } from "@quorate/core";
 import type { Format } from "@quorate/core/internal";
 import { retryAcrossSessions, retryInSession } from "@quorate/core/recipe";
 import { type Claim, EphemeralClaim, type ReadItem } from "./claim.ts";
@@ -29,15 +29,17 @@ export interface ConsumerParts<Value> {
 }
 
 export interface Admission {
-  /** The item is dead-lettered instead of claimed if it has had this many attempts. */
-  readonly maxAttempts: number;
+  /** With true, a crash does not use up this attempt. */
+  readonly isRefunded: boolean;
+  /** The delivery waits for the result. */
+  onClaimed(): Promise<void> | void;
   /** Called once: when the claim has failed, or when this process no longer holds the item. */
   onEnd(): void;
 }
 
 /**
  * Called between the read and the claim of an item. With `postponed`, the gate takes over the item's reservation, and
- * the consumer continues with the next item. With undefined, the item is claimed as usual.
+ * the consumer continues with the next item. An admitted item is claimed even if it has had `maxAttempts`.
  */
 export type ClaimGate = (read: ReadItem) => Admission | "postponed" | undefined;
 
@@ -93,13 +95,14 @@ export class Consumer<Value> {
         return undefined;
       }
       admission = decision;
-      const { maxAttempts } = admission ?? settings;
-      if (attemptsSoFar(item, read.znode.stat) >= maxAttempts) return unreserve(await this.#deadLetter(read, signal));
+      const isExhausted = attemptsSoFar(item, read.znode.stat) >= settings.maxAttempts;
+      if (isExhausted && admission === undefined) return unreserve(await this.#deadLetter(read, signal));
 
       // The servers report a winning claim before the failure of ours, so one retry drops all the losers of a batch.
-      const claim = await this.#claim(read, signal);
+      const claim = await this.#claim(read, signal, admission?.isRefunded === true);
       if (!signal.aborted) picker.recordClaim(claim !== undefined);
       const leased = claim && (await this.#lease(read, claim, unreserve));
+      if (leased !== undefined) await admission?.onClaimed();
       // A lost lease ends the reservation. Its signal would show that too, but is expensive to create.
       if (isReserved && !signal.aborted) taken = leased;
       else await leased?.[Symbol.asyncDispose]();
@@ -122,15 +125,16 @@ export class Consumer<Value> {
   }
 
   /** @returns undefined if another consumer has the item, or the item has changed or is gone */
-  async #claim(read: ReadItem, signal: AbortSignal): Promise<Claim | undefined> {
+  async #claim(read: ReadItem, signal: AbortSignal, isRefunded: boolean): Promise<Claim | undefined> {
     const { layout, view, renewals } = this.#parts;
     const claim = this.#ephemeralClaim(read);
     const isWanted = (): boolean => !signal.aborted && view.isUnclaimed(read.item.name);
     try {
-      if (await claim.acquire(true, isWanted)) return claim;
+      if (await claim.acquire(isRefunded ? "refunded" : "counted", isWanted)) return claim;
       // A withdrawn claim removes its unused marker, which then looks broken too.
-      return claim.hasBrokenMarker && isWanted() ? await this.#claim(read, signal) : undefined;
+      return claim.hasBrokenMarker && isWanted() ? await this.#claim(read, signal, isRefunded) : undefined;
     } catch (error) {
+      if (isRefunded && error instanceof NoAuthError) return await this.#claim(read, signal, false);
       if (!isQuotaExceeded(error)) throw error;
       return await retryInSession(read.session, () => RenewedClaim.acquire(read, layout, renewals), signal);
     }
@@ -138,13 +142,8 @@ export class Consumer<Value> {
 
   #ephemeralClaim(read: ReadItem): EphemeralClaim {
     const { client, layout, batchers, settings } = this.#parts;
-    return new EphemeralClaim(
-      read,
-      layout,
-      batchers,
-      client.logger,
-      encodeClaim(systemRandom.uuid(), settings.consumerId),
-    );
+    const data = encodeClaim(systemRandom.uuid(), settings.consumerId);
+    return new EphemeralClaim(read, layout, batchers, client.logger, data);
   }
 
   /** Dead-letters the item, and returns undefined, if it cannot be decoded or fails validation. */
@@ -152,22 +151,11 @@ export class Consumer<Value> {
     const { client, layout, format, settings, requeuer } = this.#parts;
     const decoded = await format.read(read.znode.data);
     const value = (decoded.kind === "value" ? decoded.value : undefined) as Value;
-    const { logger } = client;
-    const { maxAttempts, onSuspended } = settings;
-    const item = new LeasedItem({
-      maxAttempts,
-      onSuspended,
-      read,
-      claim,
-      value,
-      queue: layout.root,
-      logger,
-      requeuer,
-      onEnd,
-    });
+    const [{ logger }, { maxAttempts, onSuspended }, queue] = [client, settings, layout.root];
+    const item = new LeasedItem({ maxAttempts, onSuspended, read, claim, value, queue, logger, requeuer, onEnd });
     if (decoded.kind === "value") return item;
     const issues = decoded.kind === "invalid" ? decoded.issues : [{ message: "is empty", path: [] }];
-    logger.warn(`queue ${layout.root}: dead-lettering item ${item.id}, which is invalid`, { issues });
+    logger.warn(`queue ${queue}: dead-lettering item ${item.id}, which is invalid`, { issues });
     await LeasedItem.deadLetterInvalid(item, issues);
     return undefined;
   }
@@ -180,14 +168,14 @@ export class Consumer<Value> {
    */
   async #deadLetter(read: ReadItem, signal: AbortSignal): Promise<number | undefined> {
     const { client, layout, settings, requeuer } = this.#parts;
+    const { maxAttempts } = settings;
     const logPrefix = `queue ${layout.root}: item ${read.item.name}`;
     const claim = this.#ephemeralClaim(read);
     const attempts = attemptsSoFar(read.item, read.znode.stat);
     try {
-      if (!(await claim.acquire(false, () => !signal.aborted))) return undefined;
-      const reason = `not acked after ${attempts} of ${settings.maxAttempts} attempts; its last consumer may have died or lost its session`;
+      if (!(await claim.acquire("none", () => !signal.aborted))) return undefined;
+      const reason = `not acked after ${attempts} of ${maxAttempts} attempts; its last consumer may have died or lost its session`;
       const { kind } = await requeuer.move(read, claim, { directory: "failed", attempts, reason });
-      const { maxAttempts } = settings;
       if (kind === "applied")
         client.logger.warn(`${logPrefix} is dead-lettered after ${attempts} attempts`, { maxAttempts });
       return undefined;

@@ -133,8 +133,7 @@ export function parseItemId(id: string): ItemName | undefined {
 
 /**
  * The number of deliveries so far. The name holds those under earlier names, and the version counts the claims under
- * this name. A claim that never reached a caller is refunded by creating and deleting a child, which adds 2 to the
- * cversion.
+ * this name. A claim is refunded by creating and deleting a child, which adds 2 to the cversion.
  */
 export function attemptsSoFar({ attempts }: ItemName, { version, cversion }: Stat): number {
   return attempts + Math.max(0, version - Math.floor(cversion / 2));

@@ -1,98 +1,94 @@
 import type { Client } from "@quorate/core";
-import { isSimulated, timers } from "@quorate/core/internal";
-import type { ReadItem } from "./claim.ts";
-import type { Admission, ConsumerParts } from "./consumer.ts";
+import { isSimulated, pause, settledSignal, timers } from "@quorate/core/internal";
+import { retryInSession } from "@quorate/core/recipe";
+import { addRefund, claimPath, type ReadItem } from "./claim.ts";
+import type { ClaimGate, ConsumerParts } from "./consumer.ts";
 import { attemptsSoFar, compareItems, type ItemName, itemId } from "./item-name.ts";
 import type { QueueItem } from "./queue-item.ts";
 
 /**
- * The next attempt of a suspect: an item whose last claim ended without an ack or a release, so its job may have killed
- * the consumer.
+ * How a suspect runs: an item whose last claim ended without an ack or a release, so its job may have killed the
+ * consumer. `shared` runs together with others of its kind, and `single` and `last` with no other suspect.
  */
-interface Retry {
-  readonly item: ItemName;
-  /**
-   * `shared` runs together with others of its kind, and `single` with no other suspect. `last` is never relaxed: see
-   * `patienceMs`.
-   */
-  readonly kind: "shared" | "single" | "last";
-  readonly maxAttempts: number;
-}
+type Kind = "shared" | "single" | "last";
 
-interface RunningRetry {
-  readonly kind: Retry["kind"];
+/** A delivery, from before its claim until both the claim and the callback have ended. */
+interface Job {
+  readonly kind: Kind | undefined;
   readonly client: Client;
   readonly startedAt: number;
   /** When the claim ended. The callback can outlive it. */
   endedAt: number;
+  /** Only for a last attempt that started alone, so for the first job of the set. Idempotent. */
+  refund?: () => Promise<void>;
 }
 
 /** A retry is shared only if this many attempts remain after it. */
 const spareAttempts = 2;
+/** An item gets at most `maxAttempts` refunds plus this number, so that a poison job also ends in a busy process. */
+const spareRefunds = 5;
 /** How long a retry excludes others that it may be waiting for, in milliseconds. Last attempts have no limit. */
 const patienceMs = 30_000;
 const pollMs = 1_000;
 const maxRemembered = 20_000;
 
-/**
- * A crash ends all loops of a process, so they share one set. Simulated processes share this module, so there it is one
- * for each client.
- */
-const runningRetries = new WeakMap<object, Set<RunningRetry>>();
+/** A crash ends all loops of a process, so they share one set. A simulated process has one for each client. */
+const jobsByProcess = new WeakMap<object, Set<Job>>();
 
-/** Keeps suspects apart from each other, so that one cannot use up the attempts of another. Other items never wait. */
+/** Keeps suspects apart, and lets a last attempt count only while it is the only job. Other items are not postponed. */
 export class SuspectGate {
-  readonly #parts: Pick<ConsumerParts<unknown>, "client" | "view" | "settings">;
-  readonly #running: Set<RunningRetry>;
+  readonly #parts: ConsumerParts<unknown>;
+  readonly #jobs: Set<Job>;
   /** Reserved in the view, but not claimed: they take no slot, and other processes may take them. */
-  readonly #postponed = new Set<Retry>();
+  readonly #postponed = new Map<ItemName, Kind>();
   /** The attempt of each delivery in this loop that may leave its item in place, by item id, the oldest first. */
   readonly #deliveries = new Map<string, number>();
   #timer: ReturnType<typeof setTimeout> | undefined;
 
-  constructor(parts: Pick<ConsumerParts<unknown>, "client" | "view" | "settings">) {
+  constructor(parts: ConsumerParts<unknown>) {
     this.#parts = parts;
     const process = isSimulated() ? parts.client : globalThis;
-    this.#running = runningRetries.get(process) ?? new Set();
-    runningRetries.set(process, this.#running);
+    this.#jobs = jobsByProcess.get(process) ?? new Set();
+    jobsByProcess.set(process, this.#jobs);
   }
 
-  /**
-   * See `ClaimGate`.
-   *
-   * @param callback returns the promise of the slot's latest callback
-   */
-  admit(read: ReadItem, callback: () => Promise<unknown> | undefined): Admission | "postponed" | undefined {
-    const retry = this.#asRetry(read);
-    if (retry === undefined) return undefined;
-    if (!this.#canStart(retry)) {
-      this.#postponed.add(retry);
+  /** A `ClaimGate`. `callback` returns the promise of the slot's latest callback. */
+  admit(read: ReadItem, callback: () => Promise<unknown> | undefined): ReturnType<ClaimGate> {
+    const { client, settings } = this.#parts;
+    const attempts = attemptsSoFar(read.item, read.znode.stat);
+    const remaining = settings.maxAttempts - attempts - 1;
+    const kind = this.#kindOf(read, attempts, remaining);
+    if (kind === undefined && remaining < 0) return undefined;
+    if (kind !== undefined && !this.#canStart(kind)) {
+      this.#postponed.set(read.item, kind);
       this.#timer ??= timers.setTimeout(() => this.#resume(), pollMs);
       return "postponed";
     }
-    const { kind, maxAttempts } = retry;
-    const { client } = this.#parts;
-    const running = { kind, client, startedAt: timers.performance.now(), endedAt: Number.POSITIVE_INFINITY };
-    this.#running.add(running);
+    const hasRefunds = read.znode.stat.cversion / 2 < settings.maxAttempts + spareRefunds;
+    const isRefundable = remaining <= 0 && attempts > read.item.attempts && hasRefunds;
+    const job: Job = { kind, client, startedAt: timers.performance.now(), endedAt: Number.POSITIVE_INFINITY };
+    if (isRefundable) for (const other of this.#jobs) if (other.client.state === "closed") this.#jobs.delete(other);
+    const [first] = this.#jobs;
+    // A job may kill the process in its first tick, so it waits until the last attempt beside it no longer counts.
+    const onClaimed = isRefundable && first === undefined ? this.#refundOnDemand(job, read) : () => first?.refund?.();
+    this.#jobs.add(job);
     const earlierCallback = callback();
     const leave = (): void => {
-      this.#running.delete(running);
-      this.#resume();
+      this.#jobs.delete(job);
+      if (kind !== undefined) this.#resume();
     };
     const onEnd = (): void => {
-      running.endedAt = timers.performance.now();
+      job.endedAt = timers.performance.now();
       if (callback() === earlierCallback) leave();
       else void callback()?.then(leave);
     };
-    return { maxAttempts, onEnd };
+    return { isRefunded: isRefundable && first !== undefined, onClaimed, onEnd };
   }
 
   /** Records a delivery. If this loop reads the item again, the delivery did not kill the process. */
   remember({ id, attempts }: QueueItem<unknown>): void {
     this.#deliveries.set(id, attempts);
-    if (this.#deliveries.size <= maxRemembered) return;
-    const [oldest = id] = this.#deliveries.keys();
-    this.#deliveries.delete(oldest);
+    if (this.#deliveries.size > maxRemembered) this.#deliveries.delete(this.#deliveries.keys().next().value ?? id);
   }
 
   forget({ id }: QueueItem<unknown>): void {
@@ -101,37 +97,40 @@ export class SuspectGate {
 
   close(): void {
     timers.clearTimeout(this.#timer);
-    for (const { item } of this.#postponed) this.#parts.view.unreserve(item.name);
+    for (const { name } of this.#postponed.keys()) this.#parts.view.unreserve(name);
     this.#postponed.clear();
   }
 
-  #asRetry({ item, znode: { stat } }: ReadItem): Retry | undefined {
-    const attempts = attemptsSoFar(item, stat);
+  #kindOf({ item, znode: { stat } }: ReadItem, attempts: number, remaining: number): Kind | undefined {
     // `run()` renames an item whose callback failed, so these attempts ended in another way.
     const inPlace = attempts - item.attempts;
-    if (inPlace === 0) return undefined;
-    const { maxAttempts } = this.#parts.settings;
     // A release in place writes the item and its children in one transaction.
-    const wasReleased = stat.pzxid === stat.mzxid;
-    const remaining = maxAttempts - attempts - 1;
-    if (remaining < 0) {
-      // The item was not a suspect on its last attempt, so a suspect may have ended that attempt.
-      const isUnproven = attempts === maxAttempts && inPlace === 1 && !wasReleased;
-      return isUnproven ? { item, kind: "last", maxAttempts: maxAttempts + 1 } : undefined;
-    }
-    if (remaining === 0) return { item, kind: "last", maxAttempts };
+    if (inPlace === 0 || stat.pzxid === stat.mzxid) return undefined;
+    // The first attempt under a name is not refunded, so a crash in it proves nothing even if it was the last one.
+    if (remaining <= 0) return remaining === 0 || (remaining === -1 && inPlace === 1) ? "last" : undefined;
     // Only once, because a job that blocks the event loop ends the session each time without killing the process.
-    const hasSurvived = inPlace === 1 && this.#deliveries.get(itemId(item, stat)) === attempts;
-    if (wasReleased || hasSurvived) return undefined;
-    return { item, kind: inPlace === 1 && remaining >= spareAttempts ? "shared" : "single", maxAttempts };
+    if (inPlace === 1 && this.#deliveries.get(itemId(item, stat)) === attempts) return undefined;
+    return inPlace === 1 && remaining >= spareAttempts ? "shared" : "single";
   }
 
-  #canStart({ kind }: Retry): boolean {
+  /** The refund never rejects, and waits only briefly. If it fails, as at a hard quota, the attempt counts. */
+  #refundOnDemand(job: Job, { session, item, path, znode }: ReadItem): () => void {
+    const { layout } = this.#parts;
+    const claim = claimPath(layout, item);
+    const commit = () => addRefund(session.transaction().check(claim), layout, path, znode.stat.version + 1).commit();
+    let onClaimed: (() => void) | undefined;
+    let refunded: Promise<void> | undefined;
+    const claimed = new Promise<void>((resolve) => (onClaimed = resolve));
+    job.refund = () => (refunded ??= pause(pollMs, settledSignal(claimed.then(() => retryInSession(session, commit)))));
+    return () => onClaimed?.();
+  }
+
+  #canStart(kind: Kind): boolean {
     const longAgo = timers.performance.now() - patienceMs;
-    for (const other of this.#running) {
-      if (other.endedAt <= longAgo || other.client.state === "closed") this.#running.delete(other);
-      else if (kind === "last" || other.kind === "last") return false;
-      else if ((kind === "single" || other.kind === "single") && other.startedAt > longAgo) return false;
+    for (const other of this.#jobs) {
+      if (other.kind === undefined || other.endedAt <= longAgo || other.client.state === "closed") continue;
+      if (kind === "last" || other.kind === "last") return false;
+      if ((kind === "single" || other.kind === "single") && other.startedAt > longAgo) return false;
     }
     return true;
   }
@@ -139,15 +138,15 @@ export class SuspectGate {
   /** Offers the slots the suspects that can start. The timer covers other loops, and suspects taken elsewhere. */
   #resume(): void {
     const { view } = this.#parts;
-    let first: Retry | undefined;
-    for (const retry of [...this.#postponed].sort((a, b) => compareItems(a.item, b.item))) {
-      if (view.isUnclaimed(retry.item.name)) {
-        const isTogether = first === undefined || (first.kind === "shared" && retry.kind === "shared");
-        if (!isTogether || !this.#canStart(retry)) continue;
-        first = retry;
+    let first: Kind | undefined;
+    for (const [item, kind] of [...this.#postponed].sort(([a], [b]) => compareItems(a, b))) {
+      if (view.isUnclaimed(item.name)) {
+        const isTogether = first === undefined || (first === "shared" && kind === "shared");
+        if (!isTogether || !this.#canStart(kind)) continue;
+        first = kind;
       }
-      this.#postponed.delete(retry);
-      view.unreserve(retry.item.name);
+      this.#postponed.delete(item);
+      view.unreserve(item.name);
     }
     timers.clearTimeout(this.#timer);
     this.#timer = this.#postponed.size > 0 ? timers.setTimeout(() => this.#resume(), pollMs) : undefined;

@@ -7,6 +7,7 @@ import type { Layout } from "./layout.ts";
 /** A directory of records. */
 type Records = "keys" | "details";
 
+const itemDirectories = { keys: "items", details: "failed" } as const;
 const sweepIntervalMs = 60_000;
 const concurrentDeletions = 64;
 
@@ -31,7 +32,7 @@ export class Sweeper {
     this.#checkedAt.set(records, timers.performance.now());
     const hasOrphans = async (): Promise<boolean> => {
       const [znodes = 0, items = 0] = await Promise.all(
-        [this.#layout[records], this.#itemsOf(records)].map(
+        [this.#layout[records], this.#layout[itemDirectories[records]]].map(
           async (path) => (await retryInSession(session, () => session.exists(path)))?.numChildren,
         ),
       );
@@ -55,7 +56,7 @@ export class Sweeper {
     // forever.
     const names = (await ignoreNoNode(retryInSession(session, () => session.children(layout[records])))) ?? [];
     if (names.length === 0) return;
-    const live = await retryInSession(session, () => namesByToken(session, this.#itemsOf(records)));
+    const live = await retryInSession(session, () => namesByToken(session, layout[itemDirectories[records]]));
     const orphans = names.filter((name) => /^[\da-z]{19,20}$/.test(name) && !live.has(name));
     const deleteRecord = async (record: string): Promise<void> => {
       if (records === "keys") await freeStaleKey(session, layout, record, await readKey(session, record));
@@ -70,9 +71,5 @@ export class Sweeper {
       if (!isPermanentError(error)) throw error;
       logFailedCleanup(this.#logger, `failed to delete the records of deleted items in ${layout[records]}`, error);
     }
-  }
-
-  #itemsOf(records: Records): string {
-    return records === "keys" ? this.#layout.items : this.#layout.failed;
   }
 }
