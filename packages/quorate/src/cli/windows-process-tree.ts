@@ -1,6 +1,6 @@
 import { type ChildProcess, spawnSync } from "node:child_process";
 import { join } from "node:path";
-import { setTimeout as delay } from "node:timers/promises";
+import { pause } from "@quorate/core/internal";
 import { messageOf } from "./output.ts";
 
 const pollIntervalMs = 20;
@@ -22,7 +22,7 @@ export async function killProcessTree(child: ChildProcess): Promise<void> {
     child.kill("SIGKILL");
   }
   for (let left = [...pids].filter(isRunning); left.length > 0; left = left.filter(isRunning)) {
-    await delay(pollIntervalMs);
+    await pause(pollIntervalMs);
   }
 }
 
