@@ -36,6 +36,7 @@ describe.skipIf(!hasChromium)("quorate ui with 100 problems", () => {
     ({ client, path } = scene);
     await times(40, (index) => fail(queueNamed(`mail-${index}`), `to user ${index}`, "mailbox full"));
     await times(20, (index) => queueNamed(`export-${index}`).put("report"));
+    for (const index of [7, 8, 9]) await times(index, () => queueNamed(`export-${index}`).put("report"));
     await times(10, (index) => client.create(`${path}/services/api-${index}`, null, { parents: true }));
     await times(10, (index) => client.create(`${path}/leaders/billing-${index}`, null, { parents: true }));
     await times(20, async (index) => {
@@ -62,6 +63,16 @@ describe.skipIf(!hasChromium)("quorate ui with 100 problems", () => {
     await eventually(async () =>
       expect(await problems().getByRole("link").allInnerTexts()).toEqual([`${path}/locks/account-17`]),
     );
+  });
+
+  test("shows the worst three of a group, and the number of problems in the tile and the title", async () => {
+    await filter("");
+    const stalled = problems().locator(".problem-group", { hasText: "Queues without progress" });
+    await expect
+      .poll(() => stalled.getByRole("link").allInnerTexts())
+      .toEqual([9, 8, 7].map((index) => `${path}/queues/export-${index}`));
+    await page.locator(".tile", { hasText: "stalled, 10 waiting, and 59 more problems" }).waitFor();
+    expect(await page.title()).toBe("100 problems · Quorate");
   });
 
   test("links a problem to its row beyond the first rows, and names the row's buttons", async () => {

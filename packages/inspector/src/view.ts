@@ -301,6 +301,8 @@ export interface Problem {
   readonly advice: string;
   /** When the condition began, by the servers' clock, if that is known. */
   readonly sinceMs?: number;
+  /** The number of items, waiters, shards or consecutive runs that are affected. */
+  readonly count?: number;
 }
 
 /** The changes since the last message. The first message is a full snapshot. */

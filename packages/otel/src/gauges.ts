@@ -80,8 +80,10 @@ function observeQueues(meter: Meter, queues: Observed["queues"]): (() => void)[]
         attributes: { "quorate.queue.item.state": state },
       })),
     ),
-    gauge("quorate.queue.item.waiting", "Unclaimed items that are due.", ({ waiting }) => ifKnown(waiting)),
-    gauge("quorate.queue.item.removed", "Items that have left a queue. A change means progress.", ({ removed }) =>
+    gauge("quorate.queue.item.waiting", "Unclaimed items that are due, and jobs that keep failing.", ({ waiting }) =>
+      ifKnown(waiting),
+    ),
+    gauge("quorate.queue.item.removed", "Jobs that have ended. A change means progress.", ({ removed }) =>
       ifKnown(removed),
     ),
   ];

@@ -120,6 +120,23 @@ it("observeQueue() counts due items as waiting, and an ack but no release as pro
   expect([await valueOf("quorate_queue_item_waiting"), await valueOf("quorate_queue_item_removed")]).toEqual([1, 1]);
 });
 
+it("observeQueue() counts no retry as progress, and a job that has failed twice as waiting", async () => {
+  const queue = new Queue(client, "/queue");
+  instrumentation.observeQueue(queue);
+  const counts = async (): Promise<number[]> => [
+    await valueOf("quorate_queue_item_waiting"),
+    await valueOf("quorate_queue_item_removed"),
+  ];
+  await queue.putMany(["once", "twice"]);
+  await (await queue.take()).release({ delayMs: 3_600_000 });
+  await (await queue.take()).release({ delayMs: 1 });
+  await (await queue.take()).release({ delayMs: 1 });
+  const item = await queue.take();
+  expect(await counts()).toEqual([1, 0]);
+  await item.deadLetter();
+  expect(await counts()).toEqual([0, 1]);
+});
+
 it("observeSchedule() exports the due time without a running process, and 0 during a pause", async () => {
   const dueMs = async (): Promise<number> => Math.round((await valueOf("quorate_schedule_due_time")) * 1_000);
   const schedule = new Schedule(client, "/schedule", { cron: "0 0 0 1 1 * 2090" });

@@ -44,6 +44,10 @@ async function codes(options: CheckOptions = {}): Promise<string[]> {
   return problems.map(({ code, path }) => `${code} ${path}`);
 }
 
+async function retry(queue: Queue<number>, delayMs = 1): Promise<void> {
+  await (await queue.take()).release({ delayMs });
+}
+
 function untilChildren(path: string, count: number): Promise<unknown> {
   return eventually(async () => expect(await client.children(path)).toHaveLength(count));
 }
@@ -244,6 +248,36 @@ describe("checkTree()", () => {
     expect(await codes({ stalledAfterMs: 50, pollForMs: minute })).toEqual(["queue-stalled /jobs"]);
   });
 
+  test.for([0, 1])("does not take a retry for progress, after %i acks", async (acks) => {
+    const queue = await backlog();
+    if (acks > 0) await (await queue.take()).ack();
+    moveServerClock(10 * minute);
+    await retry(queue);
+    beforeRead("/jobs", 2, () => retry(queue));
+    expect(await codes({ stalledAfterMs: 50, pollForMs: minute })).toEqual(["queue-stalled /jobs"]);
+  });
+
+  test("reports a job in its backoff after its second failure, but not after its first", async () => {
+    const [once, twice] = [new Queue<number>(app, "/once"), new Queue<number>(app, "/twice")];
+    await Promise.all([once.put(1), twice.put(1)]);
+    await retry(twice);
+    await Promise.all([retry(once, 60 * minute), retry(twice, 60 * minute)]);
+    expect(await codes()).toEqual([]);
+    moveServerClock(minute);
+    const { problems } = await checkTree(client, "/", { confirmMs: 0 });
+    expect(problems).toMatchObject([
+      { path: "/twice", message: "stalled: 1 item waiting, 1 retried and none finished" },
+    ]);
+  });
+
+  test("sees a retry as progress if its consumer has no write permission for the directory", async () => {
+    const queue = await backlog();
+    await client.setAcl("/jobs/items", [{ id: { scheme: "world", id: "anyone" }, perms: 29 }]);
+    moveServerClock(10 * minute);
+    await retry(queue, minute);
+    expect([await codes(), await queue.stats()]).toMatchObject([[], { ready: 4, delayed: 1 }]);
+  });
+
   test("does not report a shard whose owner has left at an unknown time", async () => {
     await runShards(app, "anna");
     const { tree } = await scanItems(client, "/work");
@@ -407,6 +441,32 @@ describe("the problems of an inspection", () => {
     await app.create(claim, null, { mode: "ephemeral", parents: true });
     await client.create("/services/mail", null, { parents: true });
     await shows(["queue-stalled /jobs", "service-no-instances /services/mail"]);
+  });
+
+  test("keep a stalled queue while its jobs are retried, and lose it when one ends", async () => {
+    const queue = await backlog();
+    const shows = await watch({});
+    await retry(queue);
+    await client.create("/services/a", null, { parents: true });
+    await shows(["service-no-instances /services/a"]);
+    moveServerClock(10 * minute);
+    for (let count = 0; count < 8; count++) await retry(queue);
+    await client.create("/services/b");
+    const services = ["service-no-instances /services/a", "service-no-instances /services/b"];
+    await shows(["queue-stalled /jobs", ...services]);
+    await (await queue.take()).ack();
+    await shows(services);
+  });
+
+  test("keep every kind of problem beyond the limit of 1,000", async () => {
+    await client.create("/leaders");
+    await Promise.all(Array.from({ length: 1_001 }, (_, index) => client.create(`/leaders/job-${index}`)));
+    await client.create("/services/mail", null, { parents: true });
+    const reader = new Reader(await Inspection.open(client, { signal: stop.signal }));
+    await eventually(() => {
+      const { problems = [] } = reader.updates.findLast((update) => update.problems !== undefined) ?? {};
+      return expect([problems.length, problems.at(-1)?.path]).toEqual([1_000, "/services/mail"]);
+    });
   });
 
   test("keep an election without candidates, at any path, after the servers have removed its directory", async () => {

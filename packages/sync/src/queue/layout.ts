@@ -12,7 +12,7 @@ import { catchNoAuth, joinPath } from "@quorate/core/internal";
 /** The paths of a queue's znodes. */
 export class Layout {
   readonly root: string;
-  /** The directory of the items, one znode each. */
+  /** The directory of the items, one znode each. Its version counts the retries that recreated an item. */
   readonly items: string;
   /** The directory of the claims: one ephemeral znode for each item that a consumer holds, under the item's name. */
   readonly claims: string;

@@ -133,21 +133,20 @@ export async function listItems<Value>(
 }
 
 export async function readProgress(client: Client, layout: Layout, callOptions: CallOptions): Promise<QueueProgress> {
-  const [{ stats, due }, directory] = await Promise.all([
+  const [{ stats, waiting }, directory] = await Promise.all([
     countItems(client, layout, callOptions),
     client.exists(layout.items, callOptions),
   ]);
-  // `cversion` counts creations and deletions of children, as an int32 that wraps.
-  const removed = directory === undefined ? 0 : (directory.cversion - directory.numChildren) >>> 1;
-  return { ...stats, waiting: stats.ready + due, removed };
+  // `cversion` counts creations and deletions of children, as an int32 that wraps. `version` counts retries.
+  const { cversion = 0, numChildren = 0, version = 0 } = directory ?? {};
+  return { ...stats, waiting, removed: (cversion - numChildren - 2 * version) >>> 1 };
 }
 
-/** `due` is the number of delayed items whose delay has passed. */
 export async function countItems(
   client: Client,
   layout: Layout,
   callOptions: CallOptions,
-): Promise<{ readonly stats: QueueStats; readonly due: number }> {
+): Promise<{ readonly stats: QueueStats; readonly waiting: number }> {
   const [names = [], claims = [], failed] = await Promise.all([
     ignoreNoNode(client.children(layout.items, callOptions)),
     ignoreNoNode(client.children(layout.claims, callOptions)),
@@ -156,17 +155,15 @@ export async function countItems(
   const claimed = new Set(claims);
   const stats = { ready: 0, delayed: 0, claimed: 0, failed: failed?.numChildren ?? 0 };
   const nowMs = wallClockMs();
-  let due = 0;
+  let waiting = 0;
   for (const name of names) {
-    const dueMs = parseItemName(name)?.dueMs;
+    const { dueMs, attempts = 0 } = parseItemName(name) ?? {};
     if (claimed.has(name)) stats.claimed++;
     else if (dueMs === undefined) stats.ready++;
-    else {
-      stats.delayed++;
-      if (dueMs <= nowMs) due++;
-    }
+    else stats.delayed++;
+    if (attempts > 1 || (!claimed.has(name) && (dueMs ?? 0) <= nowMs)) waiting++;
   }
-  return { stats, due };
+  return { stats, waiting };
 }
 
 async function holderOf(client: Client, claim: string, callOptions: CallOptions): Promise<ItemHolder | undefined> {

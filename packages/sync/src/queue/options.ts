@@ -159,10 +159,10 @@ export interface QueueStats {
 
 /** The counts that show whether consumers keep up with a queue. */
 export interface QueueProgress extends QueueStats {
-  /** Unclaimed items that a consumer could take now: ready ones, and delayed ones that are due by the local clock. */
+  /** Unclaimed items that are due by the local clock, and items in any state that were requeued after a second attempt. */
   readonly waiting: number;
   /**
-   * How many items have been acked, dead-lettered, deleted or requeued with a delay, by any process. Only a change is
+   * How many jobs have been acked, dead-lettered or deleted, by any process. A retry does not count. Only a change is
    * meaningful: the count restarts when the servers remove the directory of an empty queue.
    */
   readonly removed: number;

@@ -85,7 +85,7 @@ export class Requeuer {
     const directory = layout[destination.directory];
     const keepsKey = destination.directory === "items";
     const nextToken = moveTokens(item, znode.stat, details !== undefined);
-    let lacksDetailsDirectory = false;
+    let [lacksDetailsDirectory, countsRetry] = [false, keepsKey];
     for (let tries = 1; ; tries++) {
       const token = keepsKey ? (item.token ?? jobIdOf(item, znode.stat)) : nextToken();
       const record = details && { path: `${layout.details}/${token}`, data: encodeDetails(details) };
@@ -104,6 +104,7 @@ export class Requeuer {
         claim.complete((writes) => {
           writes.create(path, znode.data, { mode: "persistent-sequential", acl });
           if (record !== undefined) writes.create(record.path, record.data, { acl });
+          if (countsRetry) writes.set(directory, null);
           freeKey?.(writes);
         });
       try {
@@ -111,8 +112,9 @@ export class Requeuer {
       } catch (error) {
         // An import restored an item whose earlier copy is a dead letter.
         if (error instanceof NodeExistsError && tries < moveDigits) continue;
+        if (error instanceof NoAuthError && countsRetry) countsRetry = false;
         // The servers removed an empty directory.
-        if (!(error instanceof NoNodeError)) throw error;
+        else if (!(error instanceof NoNodeError)) throw error;
         lacksDetailsDirectory = record !== undefined && error.path === record.path;
       }
     }

@@ -29,8 +29,8 @@ export interface DiagnosisContext {
     heldSinceMs(holder: Participant): number | undefined;
     /** When a directory of this queue or group of shards last lost a child. */
     lastDeletionMs(path: string, directory: string): number | undefined;
-    /** The start of the first claim that has been released since an item last left this queue. */
-    releasedClaimMs(path: string): number | undefined;
+    /** When the first attempt without a result was seen, since a job of this queue last ended. */
+    firstAttemptMs(path: string): number | undefined;
   };
 }
 

@@ -45,8 +45,17 @@ export function serverProblems(servers: readonly ServerItem[]): Problem[] {
 }
 
 export function problemOf({ kind, path }: Pick<Item, "kind" | "path">, condition: Condition): Problem {
-  const { code, summary, message, advice, sinceMs } = condition;
-  return { code, kind, path, summary, message, advice, ...(sinceMs !== undefined && { sinceMs }) };
+  const { code, summary, message, advice, sinceMs, count } = condition;
+  return {
+    code,
+    kind,
+    path,
+    summary,
+    message,
+    advice,
+    ...(sinceMs !== undefined && { sinceMs }),
+    ...(count !== undefined && { count }),
+  };
 }
 
 const noCandidates: Condition = {

@@ -1,11 +1,13 @@
 import { isDeepStrictEqual } from "node:util";
 import type { CachedNode } from "@quorate/core";
 import { elapsedSince, nodeName, parentPath, timers } from "@quorate/core/internal";
+import { compareSeverity } from "../../severity.ts";
 import type { Item, Participant, Problem } from "../../view.ts";
 import { keyOf } from "../items.ts";
 import { foreignQueuePathOf } from "../layouts/foreign-queue.ts";
 import type { Condition, DiagnosisContext } from "./condition.ts";
 import { conditionAfterRemoval, conditionsOf, problemOf } from "./diagnose.ts";
+import { ObservedProgress } from "./observed-progress.ts";
 
 /** How long a condition with a fingerprint must last. */
 const confirmMs = 1_000;
@@ -33,10 +35,8 @@ export class LiveDiagnosis {
   readonly #entries = new Map<string, Entry>();
   /** The items to diagnose again, by key, in their last known state. */
   readonly #changed = new Map<string, Item>();
-  /** By the path of an existing queue or group of shards, and then by directory. */
-  readonly #deletions = new Map<string, Map<string, number>>();
-  /** By the path of an existing queue. */
-  readonly #releasedClaims = new Map<string, number>();
+  /** By the path of an existing queue or group of shards. */
+  readonly #progress = new Map<string, ObservedProgress>();
   readonly #createdAt = timers.performance.now();
   #readMs = 0;
   readonly #removed = new Set<string>();
@@ -49,8 +49,8 @@ export class LiveDiagnosis {
   ) {
     const observed: DiagnosisContext["observed"] = {
       heldSinceMs,
-      lastDeletionMs: (path, directory) => this.#deletions.get(path)?.get(directory),
-      releasedClaimMs: (path) => this.#releasedClaims.get(path),
+      lastDeletionMs: (path, directory) => this.#progress.get(path)?.lastDeletionMs(directory),
+      firstAttemptMs: (path) => this.#progress.get(path)?.firstAttemptMs,
     };
     this.#context = { ...context, observed };
     this.#itemAt = itemAt;
@@ -69,20 +69,14 @@ export class LiveDiagnosis {
     this.#changed.set(keyOf(item.kind, item.path), item);
   }
 
-  deleted({ path, stat }: CachedNode, nowMs: number): void {
-    const directory = parentPath(path);
-    const name = nodeName(directory);
-    const isPart = /^(?:items|claims|members|\d{1,4})$/.test(name);
-    const home = foreignQueuePathOf(path) ?? (isPart ? parentPath(directory) : undefined);
+  deleted(znode: CachedNode, nowMs: number): void {
+    const directory = parentPath(znode.path);
+    const isPart = /^(?:items|claims|members|\d{1,4})$/.test(nodeName(directory));
+    const home = foreignQueuePathOf(znode.path) ?? (isPart ? parentPath(directory) : undefined);
     if (home === undefined || (this.#itemAt("queue", home) ?? this.#itemAt("shards", home)) === undefined) return;
-    const deletions = this.#deletions.get(home) ?? new Map<string, number>();
-    this.#deletions.set(home, deletions);
-    if (name !== "claims" && name !== "taken") {
-      deletions.set(directory, nowMs);
-      this.#releasedClaims.delete(home);
-    } else if (!this.#releasedClaims.has(home) && Number(stat.ctime) > Math.max(...deletions.values())) {
-      this.#releasedClaims.set(home, Number(stat.ctime));
-    }
+    const progress = this.#progress.get(home) ?? new ObservedProgress();
+    this.#progress.set(home, progress);
+    progress.onDeleted(znode, nowMs);
   }
 
   /** Works for at most 50 ms. Returns all problems, sorted by path, or undefined if they have not changed. */
@@ -106,7 +100,7 @@ export class LiveDiagnosis {
     if (this.#changed.size === 0) this.#isFirst = false;
     if (!isChanged) return undefined;
     const problems = [...this.#entries.values()].flatMap((entry) => entry.problems);
-    return problems.sort((a, b) => (a.path < b.path ? -1 : Number(a.path > b.path))).slice(0, maxProblems);
+    return worstOf(problems).sort((a, b) => (a.path < b.path ? -1 : Number(a.path > b.path)));
   }
 
   #diagnose(key: string, last: Item, before: Entry | undefined, nowMs: number): Entry {
@@ -114,6 +108,7 @@ export class LiveDiagnosis {
     const item = current ?? last;
     const forgetMs = current === undefined ? (before?.forgetMs ?? nowMs + rememberMs) : undefined;
     this.#removed.delete(key);
+    this.#progress.get(item.path)?.settle(this.#context.tree, item.path);
     const found =
       forgetMs === undefined
         ? conditionsOf(item, { ...this.#context, nowMs, readMs: this.#readMs })
@@ -136,8 +131,7 @@ export class LiveDiagnosis {
   }
 
   #afterRemoval(key: string, item: Item, isRecent: boolean): readonly Condition[] {
-    this.#deletions.delete(item.path);
-    this.#releasedClaims.delete(item.path);
+    this.#progress.delete(item.path);
     const condition = conditionAfterRemoval(item);
     // A directory that has gained other children was misjudged while it was empty.
     const isMisjudged = item.kind !== "shards" && this.#context.tree.children(item.path).length > 0;
@@ -145,4 +139,19 @@ export class LiveDiagnosis {
     this.#removed.add(key);
     return [condition];
   }
+}
+
+/** Limits the list to the worst problems of each code, so that many problems of one kind do not hide another kind. */
+function worstOf(problems: Problem[]): Problem[] {
+  if (problems.length <= maxProblems) return problems;
+  const counts = new Map<string, number>();
+  const ranked = problems.sort(compareSeverity).map((problem) => {
+    const rank = counts.get(problem.code) ?? 0;
+    counts.set(problem.code, rank + 1);
+    return { problem, rank };
+  });
+  return ranked
+    .sort((a, b) => a.rank - b.rank)
+    .slice(0, maxProblems)
+    .map(({ problem }) => problem);
 }

@@ -15,6 +15,7 @@ export function lockConditions(lock: LockItem, context: DiagnosisContext): Condi
   return [
     {
       code: "lock-blocked",
+      count: waiting.length + more,
       summary: `held too long, ${waiters}`,
       message: `held too long by ${holder.id}, with ${waiters}`,
       advice: "Check whether the holder is stuck. 'quorate unlock' asks it to release the lock.",

@@ -10,6 +10,7 @@ export function failedItems({ failedCount }: QueueItem): Condition[] {
   return [
     {
       code: "queue-failed-items",
+      count: failedCount,
       summary: `${failedCount} failed`,
       message: counted(failedCount, "failed item"),
       advice: "Read the reasons with 'quorate queue list', then retry or discard the items.",
@@ -18,46 +19,86 @@ export function failedItems({ failedCount }: QueueItem): Condition[] {
 }
 
 /**
- * A queue is stalled if unclaimed items are due and no item has left it lately, as in the alert `QuorateQueueStalled`.
- * The first claim after the last progress gets the full threshold, because its consumer may have just started.
+ * A queue is stalled if items wait and no job has ended lately, as in the alert `QuorateQueueStalled`. The first claim
+ * after the last progress gets the full threshold, because its consumer may have just started.
  */
 export function stalledQueue({ path, claimed, more = 0 }: QueueItem, context: DiagnosisContext): Condition[] {
-  const { tree, thresholds, nowMs, observed } = context;
+  const { tree, thresholds, observed } = context;
+  const { directories, count, dueMs, isFailing, retriesMs } = backlogOf(path, context);
+  if (directories.length === 0) return [];
+  const progress = lastDeletion(path, directories, context);
+  const recentRetriesMs = retriesMs.filter((ms) => ms >= progress.latestMs);
+  const firstClaimMs = [...claimed.map((claim) => claim.sinceMs), ...recentRetriesMs].reduce(
+    (earliest, ms) => Math.min(earliest, ms),
+    observed?.firstAttemptMs(path) ?? Number.POSITIVE_INFINITY,
+  );
+  const sinceMs = Math.max(isFailing ? Math.min(dueMs, firstClaimMs) : dueMs, progress.latestMs);
+  const isConsumed = claimed.length > 0;
+  const znodes = directories.flatMap((directory) => tree.get(directory) ?? []);
+  // An item shows only its last retry. The first one may be as old as the directory.
+  const earliestMs = isFailing ? Number(znodes[0]?.stat.ctime ?? 0) : dueMs;
+  const waiting = `stalled: ${counted(count, "item")} waiting`;
+  const [message, advice] =
+    isFailing || (isConsumed && recentRetriesMs.length > 0)
+      ? [`${waiting}, ${retriesMs.length} retried and none finished`, advices.failing]
+      : isConsumed
+        ? [`${waiting}, ${claimed.length + more} claimed and none finished`, advices.stuck]
+        : [`${waiting} and no consumer`, advices.noConsumer];
+  return [
+    {
+      code: "queue-stalled",
+      count,
+      summary: `stalled, ${count} waiting`,
+      message,
+      advice,
+      sinceMs,
+      fromMs: Math.max(sinceMs, isConsumed ? firstClaimMs : 0) + thresholds.stalledAfterMs,
+      suspectFromMs: Math.max(earliestMs, progress.earliestMs) + thresholds.stalledAfterMs,
+      fingerprint: znodes.map((znode) => `${znode.stat.czxid} ${deletionsIn(znode)}`).join(),
+    },
+  ];
+}
+
+const advices = {
+  failing: "Check that consumers are running, and read their logs: jobs throw or time out.",
+  stuck: "Check whether the consumers are stuck. 'quorate queue list' shows the claimed items.",
+  noConsumer: "Start a consumer. If one is running, check its log and its permissions.",
+};
+
+/** The items that wait or will wait, as in `Queue.progress()`. */
+interface Backlog {
+  readonly directories: readonly string[];
+  /** The number of items that wait now. */
+  readonly count: number;
+  /** When the first item was or will be due. */
+  readonly dueMs: number;
+  /** Whether a job has failed twice. It then also waits during its backoff and its next attempts. */
+  readonly isFailing: boolean;
+  /** When each retried item was last requeued. */
+  readonly retriesMs: readonly number[];
+}
+
+function backlogOf(path: string, { tree, nowMs }: DiagnosisContext): Backlog {
   const taken = new Set(["claims", "taken"].flatMap((name) => tree.children(joinPath(path, name))));
   const directories = new Set<string>();
-  let [count, readyMs] = [0, Number.POSITIVE_INFINITY];
+  const retriesMs: number[] = [];
+  let [count, dueMs, isFailing] = [0, Number.POSITIVE_INFINITY, false];
   // The last two hold the items of kazoo and Curator.
   for (const directory of [joinPath(path, "items"), joinPath(path, "entries"), path]) {
     for (const name of tree.children(directory)) {
       const znode = tree.get(joinPath(directory, name));
       const parsed = parseItemName(name);
-      if (znode === undefined || znode.unreadable === true || taken.has(name)) continue;
+      if (znode === undefined || znode.unreadable === true) continue;
       if (parsed === undefined && foreignQueuePathOf(znode.path) !== path) continue;
+      const [createdMs, attempts] = [Number(znode.stat.ctime), parsed?.attempts ?? 0];
+      if (attempts > 0) retriesMs.push(createdMs);
+      if (attempts > 1) isFailing = true;
+      else if (taken.has(name)) continue;
+      const delayEndMs = attempts > 1 ? 0 : (parsed?.dueMs ?? 0);
       directories.add(directory);
-      if ((parsed?.dueMs ?? 0) <= nowMs) count++;
-      readyMs = Math.min(readyMs, Math.max(Number(znode.stat.ctime), parsed?.dueMs ?? 0));
+      if (delayEndMs <= nowMs) count++;
+      dueMs = Math.min(dueMs, Math.max(createdMs, delayEndMs));
     }
   }
-  if (directories.size === 0) return [];
-  const progress = lastDeletion(path, [...directories], context);
-  const sinceMs = Math.max(readyMs, progress.latestMs);
-  const firstClaimMs = observed?.releasedClaimMs(path) ?? Math.min(...claimed.map((claim) => claim.sinceMs));
-  const isConsumed = claimed.length > 0;
-  const stats = [...directories].flatMap((directory) => tree.get(directory)?.stat ?? []);
-  return [
-    {
-      code: "queue-stalled",
-      summary: `stalled, ${count} waiting`,
-      message: isConsumed
-        ? `stalled: ${counted(count, "item")} waiting, ${claimed.length + more} claimed and none finished`
-        : `stalled: ${counted(count, "item")} waiting and no consumer`,
-      advice: isConsumed
-        ? "Check whether the consumers are stuck. 'quorate queue list' shows the claimed items."
-        : "Start a consumer. If one is running, check its log and its permissions.",
-      sinceMs,
-      fromMs: Math.max(sinceMs, isConsumed ? firstClaimMs : 0) + thresholds.stalledAfterMs,
-      suspectFromMs: Math.max(readyMs, progress.earliestMs) + thresholds.stalledAfterMs,
-      fingerprint: stats.map((stat) => `${stat.czxid} ${deletionsIn(stat)}`).join(),
-    },
-  ];
+  return { directories: [...directories], count, dueMs, isFailing, retriesMs };
 }

@@ -10,12 +10,15 @@ const maxCronLength = 200;
 const pendingMsOf = memoize(({ data }) => firstPendingRun(data)?.getTime());
 
 export function failedRun({ past }: ScheduleItem): Condition[] {
-  const last = past.find(({ outcome }) => outcome !== "running" && outcome !== "skipped");
+  const ended = past.filter(({ outcome }) => outcome !== "running" && outcome !== "skipped");
+  const [last] = ended;
   if (last?.outcome !== "failed" && last?.outcome !== "interrupted") return [];
   const isInterrupted = last.outcome === "interrupted";
+  const lastSuccess = ended.findIndex(({ outcome }) => outcome !== "failed" && outcome !== "interrupted");
   return [
     {
       code: "schedule-run-failed",
+      count: lastSuccess === -1 ? ended.length : lastSuccess,
       summary: "last run failed",
       message: `last run ${isInterrupted ? "was interrupted" : "failed"} on ${last.by}`,
       advice: "Read the history with 'quorate schedule'. After a fix, 'quorate schedule trigger' starts a run.",

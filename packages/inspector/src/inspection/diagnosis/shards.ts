@@ -36,6 +36,7 @@ export function unownedShards({ path, count, owners, members }: ShardsItem, cont
   return [
     {
       code: "shards-unowned",
+      count: late.length,
       summary: counted(late.length, "unassigned shard"),
       message: `${late.length} of ${counted(count, "shard")} without an owner: ${members.length === 0 ? "no members" : list}`,
       advice:

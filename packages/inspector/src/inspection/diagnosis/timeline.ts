@@ -1,4 +1,4 @@
-import type { CachedNode, Stat } from "@quorate/core";
+import type { CachedNode } from "@quorate/core";
 
 const resolutionMs = 100;
 
@@ -15,9 +15,10 @@ interface Write {
 
 /**
  * The number of children that a znode has lost. The `cversion` counts creations and deletions, as an int32 that wraps.
+ * A queue's retry recreates its item, so it does not count: the version of `items` is the number of retries.
  */
-export function deletionsIn({ cversion, numChildren }: Stat): number {
-  return (cversion - numChildren) >>> 1;
+export function deletionsIn({ path, stat: { cversion, numChildren, version } }: CachedNode): number {
+  return (cversion - numChildren - (path.endsWith("/items") ? 2 * version : 0)) >>> 1;
 }
 
 /**
@@ -39,10 +40,13 @@ export class Timeline {
       if (zxid >= (last.get(interval)?.zxid ?? zxid)) last.set(interval, { zxid, ms });
     };
     const all = [...znodes].filter(({ unreadable }) => unreadable !== true);
-    for (const { path, stat } of all) {
+    for (const znode of all) {
+      const { path, stat } = znode;
       add(stat.czxid, Number(stat.ctime));
       add(stat.mzxid, Number(stat.mtime));
-      if (deletionsIn(stat) > 0) this.#directories.set(path, stat.pzxid);
+      if (deletionsIn(znode) > 0) this.#directories.set(path, stat.pzxid);
+      // The last change was a retry, whose item may have moved again before it was read.
+      if (stat.version > 0 && stat.mzxid === stat.pzxid && path.endsWith("/items")) this.#creations.add(stat.pzxid);
     }
     const changes = new Set(this.#directories.values());
     for (const { stat } of all) if (changes.has(stat.czxid)) this.#creations.add(stat.czxid);

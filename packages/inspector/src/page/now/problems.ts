@@ -1,6 +1,7 @@
 import { computed, type ReadonlySignal } from "@preact/signals";
 import type { Item, ItemKind, Problem } from "../../view.ts";
 import { byKind, problems } from "../state.ts";
+import { groupsOf } from "./triage.ts";
 
 const byItem = computed(() => {
   const found = new Map<string, readonly Problem[]>();
@@ -20,7 +21,11 @@ export function isFailure(outcome: string | undefined): boolean {
   return outcome === "failed" || outcome === "interrupted";
 }
 
-/** The summaries of all current problems, by kind. */
+/** The summaries of all current problems, by kind, the worst first. */
 export const problemsByKind: Readonly<Record<ItemKind, ReadonlySignal<readonly string[]>>> = byKind((kind) =>
-  computed(() => problems.value.filter((problem) => problem.kind === kind).map(({ summary }) => summary)),
+  computed(() =>
+    groupsOf(problems.value.filter((problem) => problem.kind === kind)).flatMap((group) =>
+      group.problems.map(({ summary }) => summary),
+    ),
+  ),
 );

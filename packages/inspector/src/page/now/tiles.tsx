@@ -41,7 +41,11 @@ function tileOf<Kind extends ItemKind>(
             {number} <small>{unit}</small>
           </span>
           <span class="summary">
-            {first === undefined ? detail : others.length === 0 ? first : `${first}, and ${others.length} more`}
+            {first === undefined
+              ? detail
+              : others.length === 0
+                ? first
+                : `${first}, and ${counted(others.length, "more problem")}`}
           </span>
         </a>
       </li>

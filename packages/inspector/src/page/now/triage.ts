@@ -1,3 +1,4 @@
+import { compareSeverity } from "../../severity.ts";
 import type { Item, Problem } from "../../view.ts";
 
 /** The title of each kind of problem, the most severe first: outages, then blocked work, then work that has failed. */
@@ -20,10 +21,10 @@ export interface ProblemGroup {
   readonly problems: readonly Problem[];
 }
 
-/** Groups problems by code, the most severe first. */
+/** Groups problems by code. The most severe group, and the worst problem of each group, come first. */
 export function groupsOf(all: readonly Problem[]): readonly ProblemGroup[] {
   return Object.entries(titles)
-    .map(([code, title]) => ({ title, problems: all.filter((problem) => problem.code === code) }))
+    .map(([code, title]) => ({ title, problems: all.filter((problem) => problem.code === code).sort(compareSeverity) }))
     .filter(({ problems }) => problems.length > 0);
 }
 
