@@ -257,6 +257,36 @@ describe("checkTree()", () => {
     expect(await codes({ stalledAfterMs: 50, pollForMs: minute })).toEqual(["queue-stalled /jobs"]);
   });
 
+  test("reports a missing consumer only if no job was retried lately", async () => {
+    const message = async () => (await checkTree(client, "/", { confirmMs: 0 })).problems[0]?.message;
+    const queue = await backlog();
+    moveServerClock(10 * minute);
+    await retry(queue, 60 * minute);
+    expect(await message()).toBe("stalled: 4 items waiting, 1 retried and none finished");
+    moveServerClock(10 * minute);
+    expect(await message()).toBe("stalled: 4 items waiting and no consumer");
+  });
+
+  test.for([
+    { outcome: "retried", expected: ["queue-stalled /jobs"] },
+    { outcome: "acked", expected: [] },
+  ])(
+    "reports $expected if a failing job is $outcome between its listing and its read",
+    async ({ outcome, expected }) => {
+      const queue = new Queue<number>(app, "/jobs", { maxAttempts: Number.POSITIVE_INFINITY });
+      await queue.put(1);
+      await retry(queue);
+      await retry(queue);
+      moveServerClock(10 * minute);
+      const get = client.get.bind(client);
+      vi.spyOn(client, "get").mockImplementation(async (at, options) => {
+        if (at.startsWith("/jobs/items/")) await (outcome === "acked" ? (await queue.take()).ack() : retry(queue));
+        return get(at, options);
+      });
+      expect(await codes()).toEqual(expected);
+    },
+  );
+
   test("reports a job in its backoff after its second failure, but not after its first", async () => {
     const [once, twice] = [new Queue<number>(app, "/once"), new Queue<number>(app, "/twice")];
     await Promise.all([once.put(1), twice.put(1)]);

@@ -23,7 +23,7 @@ export function failedItems({ failedCount }: QueueItem): Condition[] {
  * after the last progress gets the full threshold, because its consumer may have just started.
  */
 export function stalledQueue({ path, claimed, more = 0 }: QueueItem, context: DiagnosisContext): Condition[] {
-  const { tree, thresholds, observed } = context;
+  const { tree, thresholds, nowMs, observed } = context;
   const { directories, count, dueMs, isFailing, retriesMs } = backlogOf(path, context);
   if (directories.length === 0) return [];
   const progress = lastDeletion(path, directories, context);
@@ -38,8 +38,10 @@ export function stalledQueue({ path, claimed, more = 0 }: QueueItem, context: Di
   // An item shows only its last retry. The first one may be as old as the directory.
   const earliestMs = isFailing ? Number(znodes[0]?.stat.ctime ?? 0) : dueMs;
   const waiting = `stalled: ${counted(count, "item")} waiting`;
+  // A consumer whose jobs fail quickly is often seen without a claim.
+  const isRetrying = retriesMs.some((ms) => ms > nowMs - thresholds.stalledAfterMs);
   const [message, advice] =
-    isFailing || (isConsumed && recentRetriesMs.length > 0)
+    isFailing || isRetrying || (isConsumed && recentRetriesMs.length > 0)
       ? [`${waiting}, ${retriesMs.length} retried and none finished`, advices.failing]
       : isConsumed
         ? [`${waiting}, ${claimed.length + more} claimed and none finished`, advices.stuck]
@@ -78,7 +80,7 @@ interface Backlog {
   readonly retriesMs: readonly number[];
 }
 
-function backlogOf(path: string, { tree, nowMs }: DiagnosisContext): Backlog {
+function backlogOf(path: string, { tree, nowMs, observed }: DiagnosisContext): Backlog {
   const taken = new Set(["claims", "taken"].flatMap((name) => tree.children(joinPath(path, name))));
   const directories = new Set<string>();
   const retriesMs: number[] = [];
@@ -100,5 +102,24 @@ function backlogOf(path: string, { tree, nowMs }: DiagnosisContext): Backlog {
       dueMs = Math.min(dueMs, Math.max(createdMs, delayEndMs));
     }
   }
+  const items = joinPath(path, "items");
+  for (const retriedMs of observed === undefined ? missedRetriesMs(tree, items) : []) {
+    directories.add(items);
+    retriesMs.push(retriedMs);
+    count++;
+    dueMs = Math.min(dueMs, retriedMs);
+    isFailing = true;
+  }
   return { directories: [...directories], count, dueMs, isFailing, retriesMs };
+}
+
+/**
+ * A scan misses an item that is retried between its listing and its read. If the directory's last change was a retry,
+ * and not its first, this returns the time of that retry for each missing item. If an item has ended instead, the next
+ * poll finds another fingerprint.
+ */
+function missedRetriesMs(tree: DiagnosisContext["tree"], directory: string): readonly number[] {
+  const stat = tree.get(directory)?.stat;
+  if (stat === undefined || stat.version < 2 || stat.mzxid !== stat.pzxid) return [];
+  return Array.from({ length: stat.numChildren - tree.children(directory).length }, () => Number(stat.mtime));
 }
