@@ -35,6 +35,12 @@ test.each([jobId, `job ${jobId}`, `q0-t17-a2-gmjn8-${jobId}-0000000003`])(
   },
 );
 
+test.each(["paymentsprocessing-", "paymentsprocessing"])("the filter %s1 is not shortened to a job id", (name) => {
+  fetched.mockImplementation(async () => Response.json({ paths: [], more: false }));
+  search.set(`${name}1`);
+  expect([1, 2].map((index) => rowMatches({ ...empty, path: `/${name}${index}` }))).toEqual([true, false]);
+});
+
 test("the filter finds the queue of a ready item by its id", async () => {
   fetched.mockImplementation(async () => Response.json({ paths: ["/mail/items/q0-0000000007"], more: false }));
   search.set("q0-0000000007@0x1f");

@@ -13,7 +13,10 @@ const typed: ReadonlySignal<string> = computed(() => search.text.value.trim().to
 /** The job that the filter names, as the text to search for. An item's id changes when it moves; its job id does not. */
 const wantedJob: ReadonlySignal<string | undefined> = computed(() => {
   const id = typed.value.replace(/^(?:job|item) +/, "");
-  return jobIdIn(id) ?? /^(q-?\d+-[-\dta]*\d{9})(?:@0x[\da-f]+)?$/.exec(id)?.[1];
+  // A long name such as `paymentsprocessing-1` is not an id: a job id ends with ten hexadecimal digits.
+  const jobId = jobIdIn(id);
+  if (jobId !== undefined && /[\da-f]{10}$/.test(jobId)) return jobId;
+  return /^(q-?\d+-[-\dta]*\d{9})(?:@0x[\da-f]+)?$/.exec(id)?.[1];
 });
 
 const wanted: ReadonlySignal<string> = computed(() => wantedJob.value ?? typed.value);
