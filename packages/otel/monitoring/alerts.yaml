@@ -56,4 +56,4 @@ groups:
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: "Queue {{ $labels.quorate_queue_path }} has waiting items, and no item has left it for five minutes"
+          summary: "Queue {{ $labels.quorate_queue_path }} has waiting items, and no job has ended for five minutes"

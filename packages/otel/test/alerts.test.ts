@@ -183,7 +183,7 @@ describe.skipIf(promtool === undefined)("with promtool", () => {
       { 30: false },
     ],
   ])("QuorateQueueStalled %s", async ([, inputs, firing]) => {
-    const summary = "Queue /queue has waiting items, and no item has left it for five minutes";
+    const summary = "Queue /queue has waiting items, and no job has ended for five minutes";
     const tests = alertTests("QuorateQueueStalled", { quorate_queue_path: "/queue" }, summary, firing);
     expect(await evaluate(inputs, tests)).toBeUndefined();
   });
