@@ -475,11 +475,13 @@ describe("the problems of an inspection", () => {
 
   test("keep a stalled queue while its jobs are retried, and lose it when one ends", async () => {
     const queue = await backlog();
-    const shows = await watch({});
+    const shows = await watch({ stalledAfterMs: 5 * minute });
     await retry(queue);
     await client.create("/services/a", null, { parents: true });
     await shows(["service-no-instances /services/a"]);
     moveServerClock(10 * minute);
+    await client.create("/other");
+    await shows(["queue-stalled /jobs", "service-no-instances /services/a"]);
     for (let count = 0; count < 8; count++) await retry(queue);
     await client.create("/services/b");
     const services = ["service-no-instances /services/a", "service-no-instances /services/b"];
