@@ -36,6 +36,7 @@ export async function loadCodec(
  * Returns the codec that `ConfigWatcher` uses for this name, for programs that handle the same documents elsewhere.
  *
  * @throws MissingPackageError
+ * @internal
  */
 export function codecNamed(name: CodecName): Promise<Codec> {
   return loadCodec(name, { op: "codec", path: "" });

@@ -132,6 +132,7 @@ export function encodeProclamation(fencingToken: bigint, data: Uint8Array | null
  * Extracts the proclaimed data from the data of a latch's directory.
  *
  * @returns null unless the term with this fencing token proclaimed it
+ * @internal
  */
 export function decodeProclamation(stored: Uint8Array | null, fencingToken: bigint): Uint8Array | null {
   if (stored === null || fencingToken < 0n) return null;

@@ -38,7 +38,11 @@ export interface LockContender {
   readonly revoked?: true;
 }
 
-/** The data that requests a revocation when it is written to the holder's znode. Curator uses the same string. */
+/**
+ * The data that requests a revocation when it is written to the holder's znode. Curator uses the same string.
+ *
+ * @internal
+ */
 export const revokeMessage = "__REVOKE__";
 
 export function isRevokeMessage(data: Uint8Array | null): boolean {
@@ -105,6 +109,7 @@ async function readContender(
  * Parses a contender from a znode that the caller has already read, for example from a cache that covers many locks.
  *
  * @param parent the znode's parent, which has the id and host of a holder after a revocation request
+ * @internal
  */
 export function contenderOf(
   path: string,

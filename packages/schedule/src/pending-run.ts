@@ -8,6 +8,7 @@ import { instant } from "./wall-clock.ts";
  * Ignores pauses and triggers. Returns undefined if there is no such time.
  *
  * @param data the data of the schedule's `state` znode
+ * @internal
  */
 export function firstPendingRun(data: Uint8Array | null): Date | undefined {
   const state = parseState(tryParseJson(data));

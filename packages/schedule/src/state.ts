@@ -234,6 +234,7 @@ export function runWrite(
  * @param names the children of the schedule's path, which show whether a run is still in progress
  * @param control the znode `<path>/control`, if it exists. Without it, the result shows no pause and no waiting
  *   triggers
+ * @internal
  */
 export function decodeSchedule(
   data: Uint8Array | null,

@@ -10,7 +10,11 @@ export interface Member {
   readonly isLeaving: boolean;
 }
 
-/** The assignment of shards to members. Each member tries to acquire the shards that are assigned to it. */
+/**
+ * The assignment of shards to members. Each member tries to acquire the shards that are assigned to it.
+ *
+ * @internal
+ */
 export interface Plan {
   /** The number of shards. */
   readonly count: number;
@@ -22,7 +26,11 @@ export interface Plan {
   readonly reservations?: ReadonlyMap<string, Reservation> | undefined;
 }
 
-/** A member's right to keep its shards while it restarts. */
+/**
+ * A member's right to keep its shards while it restarts.
+ *
+ * @internal
+ */
 export interface Reservation {
   readonly id: string;
   readonly weight: number;
@@ -99,7 +107,11 @@ export function encodePlan({ count, shards, probes = new Map(), reservations = n
   return JSON.stringify({ count, shards: Object.fromEntries(shards), ...pendingProbes, ...delays });
 }
 
-/** Decodes the data of the `members` znode, for tools. Returns undefined if the data is not a plan. */
+/**
+ * Decodes the data of the `members` znode, for tools. Returns undefined if the data is not a plan.
+ *
+ * @internal
+ */
 export function decodePlan(data: Uint8Array | null): Plan | undefined {
   const { count, shards, probes, reservations } = tryParseJson(data);
   if (!isCount(count) || typeof shards !== "object" || shards === null) return undefined;
@@ -129,7 +141,11 @@ function isReservation(value: unknown): value is Reservation {
   return typeof id === "string" && isWeight(weight) && isDelay(delayMs) && hasTimes;
 }
 
-/** The data of a member's znode. */
+/**
+ * The data of a member's znode.
+ *
+ * @internal
+ */
 export interface MemberInfo extends Omit<Member, "key"> {
   readonly id: string;
   /** The host name, if the id is the default one. Such a member responds to probes. */
@@ -152,7 +168,11 @@ export function encodeMember({ id, host, count, weight, rebalanceDelayMs, isStab
   });
 }
 
-/** Decodes the data of a member's znode. Returns undefined if the data does not describe a member. */
+/**
+ * Decodes the data of a member's znode. Returns undefined if the data does not describe a member.
+ *
+ * @internal
+ */
 export function decodeMember(data: Uint8Array | null): MemberInfo | undefined {
   const { id, host, count, weight, rebalanceDelayMs, stable, leaving } = tryParseJson(data);
   if (typeof id !== "string" || !isCount(count) || !isWeight(weight)) return undefined;

@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { type Client, connect } from "@quorate/core";
-import { type BrowserContextOptions, chromium, type Page } from "playwright-core";
+import { type Browser, type BrowserContextOptions, chromium, type Page } from "playwright-core";
 import { afterAll, beforeAll, inject } from "vitest";
 import { ownPath } from "../../support/own-path.ts";
 import { QuorateProcess } from "./quorate.ts";
@@ -13,6 +13,10 @@ const executablePath = (process.env["PATH"] ?? "")
   .find((path) => existsSync(path));
 
 export const hasChromium: boolean = executablePath !== undefined;
+
+export function launchChromium(): Promise<Browser> {
+  return chromium.launch({ executablePath: executablePath ?? "" });
+}
 
 /** A `quorate ui` process, and its page in Chromium. */
 export interface InspectorPage extends AsyncDisposable {
@@ -30,7 +34,7 @@ export async function openInspector(
   args: readonly string[],
   options: BrowserContextOptions = {},
 ): Promise<InspectorPage> {
-  const browser = await chromium.launch({ executablePath: executablePath ?? "", args: ["--no-sandbox"] });
+  const browser = await launchChromium();
   const serving = new QuorateProcess(["ui", "--no-open", ...args], { connect: connectString });
   const close = async (): Promise<void> => {
     await browser.close();

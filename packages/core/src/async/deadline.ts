@@ -115,7 +115,7 @@ function settledWithin(ms: number, work: Promise<unknown>, done: () => void): vo
 }
 
 /**
- * Like {@link withDeadlineSignal}, for a function that makes several calls. One timer covers them all, and `run`
+ * Like `withDeadlineSignal()`, for a function that makes several calls. One timer covers them all, and `run`
  * receives the options to pass to them. Without a signal and a timeout, `run` is called directly, with no overhead.
  */
 export function withDeadline<T>(

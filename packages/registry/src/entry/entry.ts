@@ -34,6 +34,7 @@ const maxDecodedBytes = 4 * 1024 * 1024;
  * between Curator versions.
  *
  * @throws InvalidEntryError
+ * @internal
  */
 export function decodeInstance<Payload>(
   path: string,
@@ -175,6 +176,7 @@ export function entryForDubbo(entry: string): string {
  * preserved, including unknown ones and the digits of numbers.
  *
  * @throws InvalidEntryError
+ * @internal
  */
 export function entryWithEnabled(path: string, data: Uint8Array | null, enabled: boolean): string {
   const stored = JSON.stringify(fieldsOf(path, data));

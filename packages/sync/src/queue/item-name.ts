@@ -2,7 +2,11 @@ import { createHash } from "node:crypto";
 import { type Stat, systemRandom } from "@quorate/core";
 import { hex, nodeName, wallClockMs } from "@quorate/core/internal";
 
-/** The fields encoded in an item's name, which let consumers sort items without reading them. */
+/**
+ * The fields encoded in an item's name, which let consumers sort items without reading them.
+ *
+ * @internal
+ */
 export interface ItemName {
   readonly name: string;
   readonly priority: number;
@@ -24,7 +28,11 @@ export interface ItemName {
 const pattern =
   /^q(-?\d{1,5})-(?:t(\d{1,16})-)?(?:a(\d{1,10})-)?(?:g([\da-z]{1,10})-([\da-z]{18,20})-)?(-\d{9,10}|\d{10})$/;
 
-/** Parses the name or path of an item's znode. Returns undefined if it is not an item's. */
+/**
+ * Parses the name or path of an item's znode. Returns undefined if it is not an item's.
+ *
+ * @internal
+ */
 export function parseItemName(pathOrName: string): ItemName | undefined {
   const name = nodeName(pathOrName);
   const parts = pattern.exec(name);
@@ -65,7 +73,11 @@ const jobIdLength = 18;
 /** The values of the move digit are 0 to 9 and a to w, which excludes the record suffix. */
 export const moveDigits = 33;
 
-/** The `jobId` of a queue item or dead letter. Only a legacy name needs the stat. */
+/**
+ * The `jobId` of a queue item or dead letter. Only a legacy name needs the stat.
+ *
+ * @internal
+ */
 export function jobIdOf({ name, token }: ItemName, { czxid, ctime }: Pick<Stat, "czxid" | "ctime">): string {
   return (token ?? createHash("sha256").update(`${name} ${czxid} ${ctime}`).digest("hex")).slice(0, jobIdLength);
 }

@@ -50,7 +50,11 @@ export function encodeClaim(unique: string, id: string): string {
   return `${unique} ${id}`;
 }
 
-/** The consumer's id in the data of a claim's znode. Undefined for earlier releases, which do not store it. */
+/**
+ * The consumer's id in the data of a claim's znode. Undefined for earlier releases, which do not store it.
+ *
+ * @internal
+ */
 export function decodeConsumerId(data: Uint8Array | null): string | undefined {
   return /^\S+ (.*)$/s.exec(Buffer.from(data ?? []).toString())?.[1];
 }

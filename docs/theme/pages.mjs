@@ -1,0 +1,31 @@
+// @ts-check
+/** Finds the manual's pages. Paths are relative to the repository. */
+import { readFileSync } from "node:fs";
+import { join, posix, resolve } from "node:path";
+
+export const root = resolve(import.meta.dirname, "../..");
+
+/** @param {string} path */
+export function read(path) {
+  return readFileSync(join(root, path), "utf8");
+}
+
+/** Every Markdown file that links lead to from the README. */
+export function findPages() {
+  const paths = new Set(["README.md"]);
+  for (const path of paths) for (const linked of pagesLinkedIn(read(path), path)) paths.add(linked);
+  return [...paths];
+}
+
+/** The sections of the manual's index, with the pages that each one lists. */
+export function sections() {
+  const [, ...parts] = read("docs/README.md").split(/^## /m);
+  return parts
+    .map((text) => ({ title: text.slice(0, text.indexOf("\n")), paths: pagesLinkedIn(text, "docs/README.md") }))
+    .filter(({ paths }) => paths.length > 0);
+}
+
+/** @param {string} text @param {string} from */
+function pagesLinkedIn(text, from) {
+  return [...text.matchAll(/\]\(([\w./-]+\.md)[#)]/g)].map(([, target = ""]) => posix.join(from, "..", target));
+}

@@ -1,0 +1,73 @@
+import { execFile } from "node:child_process";
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { fileURLToPath, pathToFileURL } from "node:url";
+import { promisify } from "node:util";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { hasChromium, launchChromium } from "../../command/support/page.ts";
+
+const site = mkdtempSync(join(tmpdir(), "quorate-site-"));
+/** The HTML of each page, by its path. */
+const pages = new Map<string, string>();
+
+beforeAll(async () => {
+  await promisify(execFile)("npm", ["run", "build", "--workspace", "docs", "--", "--out", site]);
+  for (const name of readdirSync(site, { recursive: true, encoding: "utf8" })) {
+    if (name.endsWith(".html")) pages.set(join(site, name), readFileSync(join(site, name), "utf8"));
+  }
+}, 600_000);
+
+afterAll(() => rmSync(site, { recursive: true, force: true }));
+
+test("every link within the site leads to a file and its anchor", () => {
+  const broken = [...pages].flatMap(([path, html]) =>
+    [...html.matchAll(/<(?:a|img|link|script)\b[^>]*? (?:href|src)="([^"]*)"/g)].flatMap(([, target = ""]) => {
+      const url = new URL(target, pathToFileURL(path));
+      if (url.protocol !== "file:") return [];
+      const [file, id] = [fileURLToPath(url), decodeURIComponent(url.hash.slice(1))];
+      const isFound = id === "" ? existsSync(file) : pages.get(file)?.includes(` id="${id}"`);
+      return isFound === true ? [] : `${path}: ${target}`;
+    }),
+  );
+  expect(pages.size).toBeGreaterThan(100);
+  expect(broken).toEqual([]);
+});
+
+test("the API reference omits deprecated aliases and internal functions, and marks a deprecated class", () => {
+  const lock = pages.get(join(site, "modules/_quorate_lock.html"));
+  expect(lock).toContain("ExclusiveLockOptions");
+  expect(lock).not.toMatch(/lineoptions|contenderof/i);
+  expect(pages.get(join(site, "classes/_quorate_lock.StripedLock.html"))).toContain("Deprecated");
+});
+
+test.runIf(hasChromium)("without a network, a search finds Mutex and every diagram renders on a phone", async () => {
+  await using browser = await launchChromium();
+  const page = await browser.newPage({ offline: true, viewport: { width: 390, height: 800 } });
+  page.setDefaultTimeout(120_000);
+  const failures: string[] = [];
+  page.on("pageerror", (error) => failures.push(`${page.url()}: ${error.message}`));
+  page.on("request", (request) => /^https?:/.test(request.url()) && failures.push(request.url()));
+
+  await page.goto(pathToFileURL(join(site, "index.html")).href);
+  await page.getByRole("button", { name: "Search" }).click();
+  const result = page.locator("#tsd-search-results a[href$='lock.Mutex.html']");
+  // The field ignores input until the index has loaded.
+  await expect
+    .poll(async () => (await result.isVisible()) || page.locator("#tsd-search-input").fill("Mutex"), {
+      interval: 1_000,
+    })
+    .toBe(true);
+  await result.click();
+  await page.getByRole("heading", { level: 1, name: "Class Mutex" }).waitFor();
+
+  const illustrated = [...pages].filter(([, html]) => html.includes('class="mermaid"'));
+  expect(illustrated).not.toEqual([]);
+  for (const [path] of illustrated) {
+    await page.goto(pathToFileURL(path).href);
+    // A diagram gets its minimum width only if all diagrams of the page are valid.
+    await page.locator(".mermaid svg[style*=min-width]").first().waitFor();
+    expect([path, await page.evaluate("document.documentElement.scrollWidth")]).toEqual([path, 390]);
+  }
+  expect(failures).toEqual([]);
+});
