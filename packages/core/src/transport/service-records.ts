@@ -16,6 +16,7 @@ const nextDomainCodes = new Set(["ENOTFOUND", "ENODATA", "ESERVFAIL", "EBADNAME"
  * the name ends with a dot.
  *
  * @throws ConnectError if the lookup fails or finds no servers
+ * @internal
  */
 export async function serversOfService(name: string): Promise<readonly ServerAddress[]> {
   return (await findService(name)).servers;

@@ -80,7 +80,11 @@ export function zooCfg(
   return formatZooCfg(Object.fromEntries(resolved), isStandalone ? [] : peers);
 }
 
-/** The text of a zoo.cfg: the settings in their order, then a line for each server. */
+/**
+ * The text of a zoo.cfg: the settings in their order, then a line for each server.
+ *
+ * @internal
+ */
 export function formatZooCfg(
   settings: Readonly<Record<string, string | number>>,
   servers: readonly PeerAddress[],

@@ -64,6 +64,8 @@ export const ownFileNames: readonly string[] = [fileName];
 /**
  * The zoo.cfg settings for a long-lived server, apart from its directories, ports and peers. See "Configuration
  * Parameters" in the ZooKeeper Administrator's Guide.
+ *
+ * @internal
  */
 export const recommendedSettings: Readonly<Record<string, string | number>> = {
   tickTime: 2000,
