@@ -287,11 +287,16 @@ describe("checkTree()", () => {
     },
   );
 
-  test("reports a job in its backoff after its second failure, but not after its first", async () => {
+  test("reports a job in its backoff after its second failure, but not after its first or if it is deferred", async () => {
     const [once, twice] = [new Queue<number>(app, "/once"), new Queue<number>(app, "/twice")];
     await Promise.all([once.put(1), twice.put(1)]);
     await retry(twice);
-    await Promise.all([retry(once, 60 * minute), retry(twice, 60 * minute)]);
+    const deferred = new Queue<number>(app, "/deferred");
+    await deferred.put(1);
+    await retry(deferred);
+    await Promise.all([retry(once, 1.5 * minute), retry(twice, 1.5 * minute), retry(deferred, 60 * minute)]);
+    const counts = await Promise.all([once, twice, deferred].map((queue) => queue.progress()));
+    expect(counts.map(({ waiting }) => waiting)).toEqual([0, 1, 0]);
     expect(await codes()).toEqual([]);
     moveServerClock(minute);
     const { problems } = await checkTree(client, "/", { confirmMs: 0 });

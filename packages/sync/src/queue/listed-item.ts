@@ -165,7 +165,7 @@ export async function countItems(
     if (claimed.has(name)) stats.claimed++;
     else if (dueMs === undefined) stats.ready++;
     else stats.delayed++;
-    if (attempts > 1 || (!claimed.has(name) && (dueMs ?? 0) <= nowMs)) waiting++;
+    if (attempts > 1 ? (dueMs ?? 0) <= nowMs + 120_000 : !claimed.has(name) && (dueMs ?? 0) <= nowMs) waiting++;
   }
   return { stats, waiting };
 }

@@ -159,7 +159,7 @@ export interface QueueStats {
 
 /** The counts that show whether consumers keep up with a queue. */
 export interface QueueProgress extends QueueStats {
-  /** Unclaimed items that are due by the local clock, and items in any state that were requeued after a second attempt. */
+  /** Unclaimed items that are due by the local clock, and jobs that failed twice and are due within two minutes. */
   readonly waiting: number;
   /**
    * How many jobs have been acked, dead-lettered or deleted, by any process. A retry does not count. Only a change is

@@ -67,6 +67,9 @@ const advices = {
   noConsumer: "Start a consumer. If one is running, check its log and its permissions.",
 };
 
+/** Twice the longest default backoff. An item with a longer delay was deferred on purpose. */
+const maxBackoffMs = 120_000;
+
 /** The items that wait or will wait, as in `Queue.progress()`. */
 interface Backlog {
   readonly directories: readonly string[];
@@ -94,9 +97,10 @@ function backlogOf(path: string, { tree, nowMs, observed }: DiagnosisContext): B
       if (parsed === undefined && foreignQueuePathOf(znode.path) !== path) continue;
       const [createdMs, attempts] = [Number(znode.stat.ctime), parsed?.attempts ?? 0];
       if (attempts > 0) retriesMs.push(createdMs);
-      if (attempts > 1) isFailing = true;
+      const isInRetryLoop = attempts > 1 && (parsed?.dueMs ?? 0) - createdMs <= maxBackoffMs;
+      if (isInRetryLoop) isFailing = true;
       else if (taken.has(name)) continue;
-      const delayEndMs = attempts > 1 ? 0 : (parsed?.dueMs ?? 0);
+      const delayEndMs = isInRetryLoop ? 0 : (parsed?.dueMs ?? 0);
       directories.add(directory);
       if (delayEndMs <= nowMs) count++;
       dueMs = Math.min(dueMs, Math.max(createdMs, delayEndMs));
