@@ -16,7 +16,10 @@ test("pnpm installs the tarballs as Getting started says, and the packages and t
   await using noRegistry = await refusingPort();
   await parent.write("project/.npmrc", `@quorate:registry=http://${noRegistry.connectString}\n`);
   await parent.write("project/package.json", JSON.stringify({ private: true }));
-  await parent.write("project/pnpm-workspace.yaml", codeBlock("docs/getting-started.md#install", "yaml").code);
+  await parent.write(
+    "project/pnpm-workspace.yaml",
+    codeBlock("docs/getting-started.md#other-ways-to-install", "yaml").code,
+  );
   await parent.write("project/lock.mjs", codeBlock("README.md#a-lock").code);
   await using server = await EmbeddedServer.start();
   const environment = {
@@ -28,7 +31,7 @@ test("pnpm installs the tarballs as Getting started says, and the packages and t
   };
   const sh = (line: string): Promise<string> => runIn(join(parent.directory, "project"), environment, "sh", "-c", line);
 
-  await sh(codeBlock("docs/getting-started.md#install 2", "sh").code);
+  await sh(codeBlock("docs/getting-started.md#other-ways-to-install", "sh").code);
   expect(await sh("node lock.mjs")).toMatch(/^holding the lock, fencing token \d+\n$/);
   expect(await sh("node_modules/.bin/quorate ls /")).toContain("zookeeper");
 });
