@@ -2,6 +2,7 @@ import type { ChildProcess } from "node:child_process";
 import { constants } from "node:os";
 import { isatty } from "node:tty";
 import type { Lease } from "@quorate/core";
+import { pause } from "@quorate/core/internal";
 import type { Command } from "commander";
 import { enclosingShell } from "./enclosing-shell.ts";
 import { CommandError, codeOf, ExitStatus, statusOfSignal } from "./exit-status.ts";
@@ -12,6 +13,8 @@ import type { Run } from "./run.ts";
 import { safeLine } from "./safe-text.ts";
 import { spawnProgram } from "./spawn.ts";
 import { killProcessTree } from "./windows-process-tree.ts";
+
+const pollIntervalMs = 20;
 
 export interface ChildOptions {
   readonly env: Readonly<Record<string, string>>;
@@ -50,7 +53,9 @@ export async function runChild(argv: readonly string[], options: ChildOptions): 
   // The child may exit without reading all of its input.
   child.stdin?.on("error", () => {}).end(options.input);
   const terminations: Promise<void>[] = [];
+  let isKilled = false;
   const send = (signal: NodeJS.Signals): void => {
+    isKilled ||= signal === "SIGKILL";
     if (isWindows) terminations.push(killProcessTree(child));
     else sendSignal(child, hasOwnGroup, signal);
   };
@@ -84,8 +89,12 @@ export async function runChild(argv: readonly string[], options: ChildOptions): 
   // A second Ctrl-C exits this process immediately. The child must not keep running without the lease.
   const onExit = (): void => send("SIGKILL");
   process.once("exit", onExit);
+  // A shell exits on SIGTERM without waiting for its children, which may still need the SIGKILL.
+  const awaitsKill = (): boolean => timer !== undefined && !isKilled && sendSignal(child, hasOwnGroup, 0);
   try {
-    return await ended;
+    const status = await ended;
+    while (awaitsKill()) await pause(pollIntervalMs);
+    return status;
   } finally {
     process.off("exit", onExit);
     clearTimeout(timer);
@@ -99,12 +108,16 @@ function inheritedStdin(isScript: boolean): "inherit" | "ignore" {
   return isScript && enclosingShell.getStore() !== undefined ? "ignore" : "inherit";
 }
 
-function sendSignal(child: ChildProcess, hasOwnGroup: boolean, signal: NodeJS.Signals): void {
-  if (child.pid === undefined || child.exitCode !== null || child.signalCode !== null) return;
+/** A process group outlives the child, and its id is not reused while it has members. @returns whether a process was reached */
+function sendSignal(child: ChildProcess, hasOwnGroup: boolean, signal: NodeJS.Signals | 0): boolean {
+  const hasExited = child.exitCode !== null || child.signalCode !== null;
+  if (child.pid === undefined || (hasExited && !hasOwnGroup)) return false;
   try {
-    process.kill(hasOwnGroup ? -child.pid : child.pid, signal);
+    return process.kill(hasOwnGroup ? -child.pid : child.pid, signal);
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== "ESRCH") throw error;
+    // macOS reports EPERM for a group that has only zombies.
+    if (hasExited || (error as NodeJS.ErrnoException).code === "ESRCH") return false;
+    throw error;
   }
 }
 

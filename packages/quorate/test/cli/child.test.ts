@@ -1,9 +1,12 @@
+import { once } from "node:events";
 import { access, mkdtemp, rm } from "node:fs/promises";
 import { syncBuiltinESMExports } from "node:module";
+import { type AddressInfo, createServer, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { text } from "node:stream/consumers";
 import tty from "node:tty";
-import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { skipWithout } from "../../../../test/support/platform.ts";
 import { type ChildOptions, runChild } from "../../src/cli/child.ts";
 import { Interrupt } from "../../src/cli/interrupt.ts";
@@ -55,4 +58,22 @@ test("runChild() forwards a Ctrl-C that arrived while the child was starting", a
   await new Promise(setImmediate);
   process.emit("SIGINT");
   expect(await running).toBe(130);
+});
+
+test("runChild() kills a descendant that ignores SIGTERM after the lease is lost and the child has exited", async () => {
+  skipWithout("POSIX signals");
+  vi.mocked(tty.isatty).mockReturnValue(false);
+  const listener = createServer().listen(0, "127.0.0.1");
+  onTestFinished(() => void listener.close());
+  await once(listener, "listening");
+  const code = `process.on("SIGTERM", () => {});
+    net.connect(${(listener.address() as AddressInfo).port}, "127.0.0.1").resume();`;
+  const lease = new AbortController();
+  const argv = ["sh", "-c", '"$0" -e "$1"; true', process.execPath, code];
+  const running = runChild(argv, { ...options, leaseSignal: lease.signal, killAfterMs: 500 });
+  const [socket] = (await once(listener, "connection")) as [Socket];
+  onTestFinished(() => void socket.destroy());
+  lease.abort();
+  // The connection ends when the shell's child exits.
+  expect(await Promise.all([running, text(socket)])).toEqual([143, ""]);
 });
