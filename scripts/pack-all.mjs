@@ -11,7 +11,13 @@ import spawn from "cross-spawn";
 const directory = resolve(process.argv[2] ?? "packed");
 mkdirSync(directory, { recursive: true });
 const pack = ["pack", "--silent", "--workspace", "packages", "--pack-destination", directory];
-const { status, error } = spawn.sync("npm", pack, { stdio: "inherit" });
+const { status, error, stdout } = spawn.sync("npm", pack, { stdio: ["ignore", "pipe", "inherit"], encoding: "utf8" });
 if (error) throw error;
-if (status === 0) console.log(`In your project: npm install ${join(directory, "*.tgz")}`);
+process.stdout.write(stdout);
+// Neither npm nor the shells of Windows expand `*` in an argument.
+const tarballs =
+  process.platform === "win32"
+    ? (stdout.match(/^\S+\.tgz$/gm) ?? []).map((name) => `"${join(directory, name)}"`).join(" ")
+    : `"${directory}"/*.tgz`;
+if (status === 0) console.log(`In your project: npm install ${tarballs}`);
 process.exitCode = status ?? 1;

@@ -5,28 +5,22 @@
  *   node scripts/smoke.mjs               packs the built packages, and installs them in a temporary directory
  *   node scripts/smoke.mjs <directory>   uses a project in which the tarballs are already installed
  */
-import { copyFileSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { execFileSync, execSync } from "node:child_process";
+import { copyFileSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
-import spawn from "cross-spawn";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
 
-/** @param {string} cwd @param {string} program @param {string[]} args */
-function run(cwd, program, ...args) {
-  const { status, error } = spawn.sync(program, args, { cwd, stdio: "inherit" });
-  if (status !== 0) throw error ?? new Error(`${program} ${args[0]} exited with ${status}`);
-}
-
-/** @param {string} project */
+/** Installs the packages with the command that `pack-all.mjs` prints for users. @param {string} project */
 function install(project) {
-  const packed = join(project, "packed");
-  mkdirSync(packed);
-  run(root, process.execPath, "scripts/pack-all.mjs", packed);
+  const pack = ["scripts/pack-all.mjs", join(project, "packed")];
+  const output = execFileSync(process.execPath, pack, { cwd: root, encoding: "utf8" });
+  const command = /npm install .+/.exec(output)?.[0];
+  if (command === undefined) throw new Error(`pack-all.mjs must print an npm install command, got ${output}`);
   writeFileSync(join(project, "package.json"), '{ "private": true }\n');
-  const tarballs = readdirSync(packed).map((name) => `./packed/${name}`);
-  run(project, "npm", "install", "--no-audit", "--no-fund", "--prefer-offline", ...tarballs);
+  execSync(`${command} --no-audit --no-fund --prefer-offline`, { cwd: project, stdio: "inherit" });
 }
 
 /** Runs the checks from inside the project, so that they import its packages. @param {string} project */
@@ -34,7 +28,7 @@ function check(project) {
   const copy = join(project, "quorate-smoke-checks.mjs");
   copyFileSync(join(root, "scripts/smoke-checks.mjs"), copy);
   try {
-    run(project, process.execPath, copy);
+    execFileSync(process.execPath, [copy], { cwd: project, stdio: "inherit" });
   } finally {
     rmSync(copy);
   }
