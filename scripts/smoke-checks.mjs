@@ -117,6 +117,14 @@ void test("quorate lock passes arguments unchanged and returns the command's sta
   assert.deepEqual(JSON.parse(await quorate(direct, {}, 7)), all);
 });
 
+const onWindows = { ...limit, skip: !isWindows && "needs cmd.exe" };
+
+void test("quorate lock passes plain arguments to a batch file without quotes", onWindows, async () => {
+  const file = join(directory, "compare.cmd");
+  writeFileSync(file, '@if "%1"=="start" echo %2\r\n');
+  assert.equal(await quorate(["lock", "/batch", "--", file, "start", "--dry-run"]), "--dry-run");
+});
+
 void test("quorate lock exits with 127 if the command is not found", limit, async () => {
   await quorate(["lock", "/missing", "--", "no-such-command"], {}, 127);
 });

@@ -22,8 +22,10 @@ export function spawnProgram(program: string, args: readonly string[], options: 
     const message = `cannot run ${program}: an argument of a batch file must not contain a line break`;
     throw new CommandError(message, ExitStatus.notExecutable);
   }
+  // A batch file sees the quotes, so they would break `if "%1"=="start"`.
+  const words = args.map((arg) => (/^[\w#$*+./:?@\\-]+$/.test(arg) ? arg : quoteForCmd(arg)));
   // cross-spawn's escapes do not survive a batch file that forwards `%*`, as npm.cmd does: `"&` would start a command.
-  return spawn([file, ...args].map(quoteForCmd).join(" "), { ...options, shell: true });
+  return spawn([quoteForCmd(file), ...words].join(" "), { ...options, shell: true });
 }
 
 /** Starts an editor on a file. As in Git, `editor` is a shell command, so it may include arguments. */
