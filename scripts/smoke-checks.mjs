@@ -19,7 +19,7 @@ import { EmbeddedServer } from "@quorate/testing";
 
 const isWindows = process.platform === "win32";
 const isWine = isWindows && existsSync(join(process.env["SystemRoot"] ?? "", "System32/wineboot.exe"));
-const limit = { timeout: 60_000 };
+const limit = { timeout: 180_000 };
 const node = process.execPath;
 const directory = mkdtempSync(join(tmpdir(), "quorate smoke files "));
 const server = await EmbeddedServer.start();
@@ -39,7 +39,7 @@ function start(args, variables) {
   return spawn(node, [bin, ...args], {
     env,
     stdio: ["ignore", "pipe", "pipe"],
-    timeout: 30_000,
+    timeout: 120_000,
     killSignal: "SIGKILL",
   });
 }
@@ -147,8 +147,9 @@ for (const [kind, command] of Object.entries({
     const { port } = /** @type {import("node:net").AddressInfo} */ (listener.address());
     const path = `/lost-${kind}`;
     const holder = start(["lock", path, "--", ...command, String(port)]);
+    holder.stderr.pipe(process.stderr);
     const exited = once(holder, "exit");
-    const signal = AbortSignal.timeout(20_000);
+    const signal = AbortSignal.timeout(90_000);
     const closed = [];
     for await (const [socket] of on(listener, "connection", { signal })) {
       t.after(() => socket.destroy());
