@@ -10,6 +10,10 @@ const toolTimeoutMs = 10_000;
  * Terminates a running child and its descendants on Windows, which has no process groups. The termination is
  * synchronous, so that it also works in an `exit` listener. A failure is reported on stderr.
  *
+ * The libraries for this fall short. Under Wine 8, whose taskkill lacks /T, tree-kill 1.2.2, fkill 10.0.3 and kill-sync 1.0.4 end no
+ * process, execa 10.2.1 ends only the child, and pidtree 1.0.0 finds no process. Of these, only kill-sync is
+ * synchronous, and it does not wait for the processes to exit.
+ *
  * @returns a promise that resolves when every process that was found has exited, even one that could not be terminated
  */
 export async function killProcessTree(child: ChildProcess): Promise<void> {
