@@ -228,6 +228,48 @@ describe("TLS", async () => {
     expect(connections).toBeLessThanOrEqual(1);
   });
 
+  test("sends the other concurrent requests if the server resets both handshakes of the first", async () => {
+    const server = await serveTls(address);
+    let connections = 0;
+    server.on("connection", (socket) => void (++connections <= 2 && socket.destroy()));
+    const dispatcher = trusting({ connections: 2 });
+    const results = Array.from({ length: 10 }, () => read(dispatcher).catch(() => "failed"));
+    expect(await Promise.all(results)).toEqual(["failed", ...Array.from({ length: 9 }, () => "false")]);
+  });
+
+  test("rejects all concurrent requests after two of them have failed with the same error", async () => {
+    const server = await serveTls(orders);
+    let connections = 0;
+    server.on("connection", () => void connections++);
+    const dispatcher = dispatcherOf();
+    const codes = Array.from({ length: 10 }, () => read(dispatcher).catch(({ code }) => code as string));
+    expect(new Set(await Promise.all(codes))).toEqual(new Set(["DEPTH_ZERO_SELF_SIGNED_CERT"]));
+    expect(connections).toBe(4);
+  });
+
+  test("does not reject a request for the invalid headers of the requests before it", async () => {
+    const server = await serveTls(address);
+    let connections = 0;
+    server.on("connection", (socket) => void (++connections <= 2 && socket.destroy()));
+    const dispatcher = trusting();
+    const invalid = { headers: { "a b": "c" } };
+    const results = [{}, invalid, invalid, {}].map((init) => read(dispatcher, "orders", init).catch(() => "failed"));
+    expect(await Promise.all(results)).toEqual(["failed", "failed", "failed", "false"]);
+  });
+
+  test("rejects an aborted request while it waits for the handshake of another", async () => {
+    const server = await serveTls({ SNICallback() {} }, { at: "localhost" });
+    const dispatcher = dispatcherOf({ dispatcher: new Agent({ connect: { timeout: 0 } }) });
+    read(dispatcher).catch(() => {});
+    const [socket] = await once(server, "connection");
+    onTestFinished(() => void socket.destroy());
+    const controller = new AbortController();
+    const reading = read(dispatcher, "orders", { signal: controller.signal });
+    controller.abort();
+    await expect(reading).rejects.toBe(controller.signal.reason);
+    expect(ejections).toEqual([]);
+  });
+
   test("close() waits for the handshakes that requests still need", async () => {
     const server = await serveTls(address);
     const agent = new Agent({ connect: { ca } });

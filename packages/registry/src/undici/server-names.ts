@@ -2,7 +2,7 @@ import type { Dispatcher } from "undici";
 import * as undici from "undici";
 import type { ServiceInstance } from "../entry/service-instance.ts";
 import { type Handler, type Observer, observed } from "./observed-handler.ts";
-import { isAbortOf } from "./waiting-requests.ts";
+import { isAbortOf, signalOf, WaitingRequests } from "./waiting-requests.ts";
 
 /**
  * After a certificate for another name, a `Client` of undici never sends a request again. Older pools and agents keep
@@ -10,7 +10,7 @@ import { isAbortOf } from "./waiting-requests.ts";
  */
 const replacesStuckClients = "RoundRobinPool" in undici;
 
-/** The errors of a probe that also fail the requests that waited for it. After any other, each tries for itself. */
+/** The errors of a probe that also fail the requests that waited for it. Others must occur twice. */
 const sharedErrors: ReadonlySet<unknown> = new Set(["ERR_TLS_CERT_ALTNAME_INVALID", "UND_ERR_CONNECT_TIMEOUT"]);
 
 /** A request to an instance over TLS. */
@@ -22,7 +22,7 @@ export interface TlsRequest {
   readonly handler: Handler;
   dispatch(request: Dispatcher.DispatchOptions, handler: Handler): boolean;
   /** Fails the request before it has started. */
-  fail(error: Error): void;
+  fail(error: Error, isAborted?: boolean): void;
 }
 
 /** The first request to an instance, which finds out the name to verify. */
@@ -44,13 +44,24 @@ export class ServerNames {
   readonly #isNamed = new WeakMap<ServiceInstance, boolean>();
   /** By origin. */
   readonly #probes = new Map<unknown, Probe>();
+  readonly #waiting = new WaitingRequests();
 
-  /** If both handshakes fail, the request fails with the error for the URL's name. */
-  dispatch(tls: TlsRequest): void {
+  /**
+   * If both handshakes fail, the request fails with the error for the URL's name.
+   *
+   * @param earlier the error of a probe that the request has already waited for
+   */
+  dispatch(tls: TlsRequest, earlier?: Error): void {
     const { origin } = tls.request;
     const probe = this.#probes.get(origin);
     if (probe !== undefined) {
-      void probe.outcome.then((error) => this.#resume(tls, probe.tls, error));
+      const signal = signalOf(tls.request);
+      this.#waiting.add(probe.outcome, {
+        // A timeout that passed before the call must not count against the instance, so undici rejects that request.
+        signal: signal?.aborted === true ? undefined : signal,
+        send: (error) => this.#resume(tls, probe.tls, error, earlier),
+        reject: (error, isAborted) => tls.fail(error, isAborted),
+      });
     } else if (this.#isNamed.has(tls.instance)) {
       this.#send(tls);
     } else {
@@ -73,11 +84,13 @@ export class ServerNames {
     }
   }
 
-  #resume(tls: TlsRequest, probe: TlsRequest, error: Error | undefined): void {
-    if (error === undefined || isAbortOf(probe.request, error)) this.dispatch(tls);
-    else if (!sharedErrors.has((error as NodeJS.ErrnoException).code)) this.#send(tls);
-    else if (tls.instance === probe.instance) tls.fail(error);
-    else this.dispatch(tls);
+  /** One more probe follows a transient error. A probe for each request would add up the times of slow failures. */
+  #resume(tls: TlsRequest, probe: TlsRequest, error: Error | undefined, earlier: Error | undefined): void {
+    if (error === undefined || tls.instance !== probe.instance || isCausedBy(probe.request, error)) {
+      this.dispatch(tls, earlier);
+    } else if (isShared(error, earlier)) tls.fail(error);
+    else if (earlier === undefined) this.dispatch(tls, error);
+    else this.#send(tls);
   }
 
   /** @param settled called when the request starts, and when it ends */
@@ -132,6 +145,16 @@ function mayBeHandshakeError(error: Error): boolean {
   const { code, syscall } = error as NodeJS.ErrnoException;
   if (error instanceof AggregateError || syscall === "connect" || syscall === "getaddrinfo") return false;
   return !String(code).startsWith("UND_ERR_");
+}
+
+/** Whether the error says nothing about the instance. */
+function isCausedBy(request: Dispatcher.DispatchOptions, error: NodeJS.ErrnoException): boolean {
+  return isAbortOf(request, error) || error.code === "UND_ERR_INVALID_ARG" || error.code === "UND_ERR_NOT_SUPPORTED";
+}
+
+/** An error without a code may come from an interceptor, and apply to only one request. */
+function isShared({ code }: NodeJS.ErrnoException, earlier: NodeJS.ErrnoException | undefined): boolean {
+  return sharedErrors.has(code) || (code !== undefined && code === earlier?.code);
 }
 
 /** undici does not read a stream before the handshake has ended, but the stream can fail by itself. */

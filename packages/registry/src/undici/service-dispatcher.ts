@@ -220,7 +220,7 @@ export class ServiceDispatcher extends Dispatcher implements AsyncDisposable {
         request: direct,
         handler: watched,
         dispatch: sender.dispatch.bind(sender),
-        fail: (error) => failRequest(watched, error),
+        fail: (error, isAborted) => failRequest(watched, error, isAborted),
       });
       return true;
     } catch (error) {

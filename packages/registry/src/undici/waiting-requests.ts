@@ -27,7 +27,7 @@ export interface WaitingRequest<T> {
   reject(error: Error, isAborted: boolean): void;
 }
 
-/** The requests that wait for discovery. undici does not know of them yet, so it cannot abort them. */
+/** Requests that wait to discover a service or its TLS name. undici does not know of them, so it cannot abort them. */
 export class WaitingRequests {
   readonly #rejecters = new Set<(error: Error) => void>();
 
