@@ -181,6 +181,21 @@ describe("run() with runTimeoutMs", () => {
     expect(holders()).toEqual([]);
   });
 
+  it.each([{}, { reentrant: true }, { handOffs: 4 }, { lockDelayMs: 10 }])(
+    "does not delay drain() if onRevoke has released the lock, with %o",
+    async (options) => {
+      const onRevoke = (lease: Lease): Promise<void> => lease.release();
+      new Mutex(a.client, "/l", options).run(hang, { runTimeoutMs, onRevoke }).catch(() => {});
+      await serveAll(a);
+      await Promise.all([mutexOf(b).revoke(), serveAll(a, b)]);
+      await advance(runTimeoutMs);
+      const draining = trackSettled(a.client.drain());
+      await advance(1);
+      expect(holders()).toEqual([]);
+      expect(draining.state).not.toBe("pending");
+    },
+  );
+
   it("keeps the fencingTokens of a MultiLock", async () => {
     const { lease } = await start(new MultiLock(a.client, ["/l", "/m"]), () => {});
     expect([...lease.fencingTokens.keys()]).toEqual(["/l", "/m"]);

@@ -111,7 +111,7 @@ class TimedRun {
   readonly idle: AbortController = new AbortController();
   /** Aborts when the grace period ends. */
   readonly abandoned: AbortController = new AbortController();
-  #leases = 0;
+  readonly #leases = new Set<Lease>();
   /** Whether the callback ended in time. Nested leases that outlive it then have no timeout. */
   #isInTime = false;
 
@@ -137,16 +137,16 @@ class TimedRun {
   }
 
   /** @returns a function to call when the lease is no longer in use */
-  addLease(): () => void {
-    this.#leases++;
+  addLease(lease: Lease): () => void {
+    this.#leases.add(lease);
     return () => {
-      this.#leases--;
+      this.#leases.delete(lease);
       this.#checkIdle();
     };
   }
 
   #checkIdle(): void {
-    if (this.#leases === 0 && this.timeout.error !== undefined) this.idle.abort();
+    if (this.#leases.size === 0 && this.timeout.error !== undefined) this.idle.abort();
   }
 }
 
@@ -156,6 +156,8 @@ class TimedLease implements Lease {
   readonly #run: TimedRun;
   readonly #controller = new AbortController();
   readonly #cleanups: (() => void)[] = [];
+  /** Stops counting as in use. Idempotent. */
+  readonly #endUse: () => void = () => {};
 
   /** @param role `own` for the callback's lease, `nested` for a further hold, `view` for one that holds nothing */
   constructor(lease: Lease, run: TimedRun, role: "own" | "nested" | "view" = "nested") {
@@ -167,7 +169,8 @@ class TimedLease implements Lease {
     // The callback's own signal reports the timeout even after an early release.
     if (role === "nested") this.#cleanups.push(unfollow);
     if (role !== "view") {
-      this.#cleanups.push(run.addLease());
+      this.#endUse = run.addLease(this);
+      this.#cleanups.push(this.#endUse);
       this.#cleanups.push(onceAborted(run.abandoned.signal, () => void this[Symbol.asyncDispose]()));
     }
     // The members that a kind of lock adds, such as `fencingTokens`.
@@ -220,7 +223,10 @@ class TimedLease implements Lease {
   }
 
   view(lease: Lease): Lease {
-    return new TimedLease(lease, this.#run, "view");
+    const view = new TimedLease(lease, this.#run, "view");
+    // Releasing the view releases the lock, so this lease needs no grace period either.
+    view.#cleanups.push(this.#endUse);
+    return view;
   }
 
   adopt(nested: Lease): Lease {
