@@ -1,7 +1,7 @@
 import { LeaderLatch } from "@quorate/leader";
 import { Mutex } from "@quorate/lock";
 import { ServiceRegistry } from "@quorate/registry";
-import { readSchedule } from "@quorate/schedule";
+import { readSchedule, triggerSchedule } from "@quorate/schedule";
 import { Shards } from "@quorate/shards";
 import { Queue } from "@quorate/sync";
 import { expect } from "vitest";
@@ -193,7 +193,14 @@ export const expiries: Readonly<Record<string, Expiry>> = {
   "docs/recipes/liveness.md#groups": keeps("/groups/workers/", reports(joins("/groups/workers/newcomer"), "newcomer")),
   "docs/recipes/liveness.md#alive-suspected-dead": reports(joins("/alive/newcomer"), "/alive/newcomer alive"),
   "docs/recipes/locks.md#revocation": keeps("/locks/invoices/", requests()),
-  "docs/recipes/queues.md#put-and-run": {
+  "docs/recipes/queues.md#queues": {
+    ready: (_, running) => running.waitForOutput("migrating 17"),
+    continues: async ({ client }, running) => {
+      await new Queue(client, "/queues/migrations").put({ tenant: 18 });
+      await running.waitForOutput("migrating 18");
+    },
+  },
+  "docs/recipes/queues.md#the-worker-loop": {
     ...requests(3),
     continues: async (stage, running) => {
       await isDrained("/queues/migrations")(stage, running);
@@ -213,6 +220,13 @@ export const expiries: Readonly<Record<string, Expiry>> = {
   "docs/recipes/registry.md#discovering": {
     ...reports(registers, "added newcomer"),
     ready: (_, running) => running.waitForOutput(/stand-in' \}\n\[/),
+  },
+  "docs/recipes/schedule.md#scheduled-jobs": {
+    ready: (_, running) => running.waitForOutput("cleaning up"),
+    continues: async ({ client }, running) => {
+      const at = await triggerSchedule(client, "/schedules/cleanup");
+      await running.waitForOutput(at.toISOString());
+    },
   },
   "docs/recipes/schedule.md#run-a-job": {
     ...requests(),
@@ -235,9 +249,10 @@ export const expiries: Readonly<Record<string, Expiry>> = {
     },
   },
   "docs/operating/service.md#a-whole-service": wholeService(),
-  "docs/recipes/shards.md#run-your-shards": {
-    ...requests(64),
-    continues: (stage, running) => Promise.all([ownsAllShards(stage, running), requests(64).continues(stage, running)]),
+  "docs/recipes/shards.md#shards": {
+    ready: (_, running) => running.waitForOutput(/(shard \d+, token \d+\n){64}/),
+    continues: (stage, running) =>
+      Promise.all([ownsAllShards(stage, running), running.waitForOutput(/(shard \d+, token \d+\n){128}/)]),
   },
   "docs/recipes/shards.md#reading-the-owners": reports(runsShards, "64 of 64"),
   "docs/recipes/counters-and-values.md#shared-values": {

@@ -176,7 +176,7 @@ export const scenes: Readonly<Record<string, Scene>> = {
   "docs/recipes/locks.md#fencing": { before: znodes("/invoices/last") },
   "docs/recipes/locks.md#running-a-migration-once": { shows: /^migrated\n$/ },
   "docs/recipes/unique-ids.md#worker-ids": { shows: /^\d+ \d+n\n$/ },
-  "docs/recipes/unique-ids.md#ids-from-a-counter": { shows: /^1n 2n\n$/ },
+  "docs/recipes/unique-ids.md#unique-ids": { shows: /^1n 2n\n$/ },
   "docs/recipes/locks.md#revocation": {
     meanwhile: async (stage) => {
       await eventually(() => stage.requests > 2);
@@ -195,7 +195,14 @@ export const scenes: Readonly<Record<string, Scene>> = {
   },
   "docs/operating/production.md#tls": { tls: true },
   "docs/operating/production.md#acls": { tls: true, env: (stage) => ({ ...trusted(stage), ZK_PASSWORD: "hush" }) },
-  "docs/recipes/queues.md#put-and-run": {
+  "docs/recipes/queues.md#queues": {
+    shows: /^migrating 17\n$/,
+    meanwhile: async (_, running) => {
+      await running.waitForOutput("migrating");
+      running.kill("SIGTERM");
+    },
+  },
+  "docs/recipes/queues.md#the-worker-loop": {
     shows: /^(migrating 1[789]\n){3}$/,
     meanwhile: async (_, running) => {
       await running.waitForOutput(/(migrating 1[789]\n){3}/);
@@ -237,6 +244,13 @@ export const scenes: Readonly<Record<string, Scene>> = {
     before: ordersServices(2),
     shows: /^\{ from: 'the stand-in' \}\n200\n$/,
   },
+  "docs/recipes/schedule.md#scheduled-jobs": {
+    shows: /^(cleaning up at \S+[02468]\.000Z\n)+$/,
+    meanwhile: async (_, running) => {
+      await running.waitForOutput("cleaning up");
+      running.kill("SIGTERM");
+    },
+  },
   "docs/recipes/schedule.md#run-a-job": {
     shows: /^the next report is due at \d{4}-\d\d-\d\dT0[12]:00:00\.000Z\n$/,
     meanwhile: async (_, running) => {
@@ -276,7 +290,7 @@ export const scenes: Readonly<Record<string, Scene>> = {
       await leaveUnderLoad(stage, running);
     },
   },
-  "docs/recipes/shards.md#run-your-shards": {
+  "docs/recipes/shards.md#shards": {
     shows: /^(shard \d+, token \d+\n){64}$/,
     meanwhile: async (_, running) => {
       await running.waitForOutput(/(shard \d+, token \d+\n){64}/);
@@ -293,6 +307,7 @@ export const scenes: Readonly<Record<string, Scene>> = {
     },
     shows: /^0 shards to go\n$/,
   },
+  "docs/recipes/counters-and-values.md#counters-and-shared-values": { shows: /^0n 1n\n$/ },
   "docs/recipes/counters-and-values.md#shared-values": {
     shows: /^true \{ zone: 'b', weight: 1 \}\n\{ zone: 'b', weight: 1 \} 1\n\{ zone: 'c', weight: 1 \} 2\n/,
     meanwhile: async ({ client }, running) => {
