@@ -164,6 +164,18 @@ function wholeService(): Expiry {
   });
 }
 
+/** The sample stops its work when it loses its term, and leads again. */
+const leadsAgain: Expiry = keeps("/leaders/feed/", {
+  ready: (_, running) => running.waitForOutput("leading"),
+  continues: (_, running) => running.waitForOutput("stopping\nleading"),
+});
+
+/** The sample starts with its default, and prints a configuration that is created after the expiry. */
+const loadsConfig: Expiry = {
+  ...reports(({ client }) => client.create("/config/orders", '{"poolSize":9}', { parents: true }), "poolSize: 9"),
+  ready: (_, running) => running.waitForOutput("poolSize: 4"),
+};
+
 /** By the block's name. */
 export const expiries: Readonly<Record<string, Expiry>> = {
   "docs/concepts/client.md#watches": reports(joins("/orders/2"), "created /orders/2"),
@@ -171,7 +183,7 @@ export const expiries: Readonly<Record<string, Expiry>> = {
     ...reports(joins("/orders/2"), "added /orders/2"),
     ready: (_, running) => running.waitForOutput("false"),
   },
-  "docs/recipes/config.md#one-znode": reports(sets("/config/orders", '{"poolSize":9}'), "poolSize: 9"),
+  "docs/recipes/config.md#configuration": loadsConfig,
   "docs/recipes/config.md#a-subtree": {
     ...reports(sets("/config/orders-eu-1/db", '{"host":"db.eu-2","port":5432}'), "changed db.host"),
     ready: (_, running) => running.waitForOutput("db.eu-1"),
@@ -184,13 +196,13 @@ export const expiries: Readonly<Record<string, Expiry>> = {
     continues: (_, running) => running.waitForOutput(/^connected\n[^]*^connected\n/m),
   },
   "docs/operating/inspector.md#behind-your-own-login": inspects(printedPort),
-  "docs/recipes/leader.md#run-something-as-leader": keeps("/leaders/scheduler/", requests()),
-  "docs/recipes/leader.md#run-something-as-leader 2": keeps("/leaders/scheduler/", {
-    ready: (_, running) => running.waitForOutput("leading"),
-    continues: (_, running) => running.waitForOutput(/not any more[^]*leading, token/),
-  }),
-  "docs/recipes/leader.md#finding-the-leader": reports(leads("/leaders/scheduler"), "newcomer"),
-  "docs/recipes/liveness.md#groups": keeps("/groups/workers/", reports(joins("/groups/workers/newcomer"), "newcomer")),
+  "docs/recipes/leader.md#run-something-as-leader": keeps("/leaders/feed/", requests()),
+  "docs/recipes/leader.md#leader-election": leadsAgain,
+  "docs/recipes/leader.md#finding-the-leader": reports(leads("/leaders/feed"), "newcomer"),
+  "docs/recipes/liveness.md#liveness": keeps(
+    "/groups/workers/",
+    reports(joins("/groups/workers/newcomer"), "newcomer"),
+  ),
   "docs/recipes/liveness.md#alive-suspected-dead": reports(joins("/alive/newcomer"), "/alive/newcomer alive"),
   "docs/recipes/locks.md#revocation": keeps("/locks/invoices/", requests()),
   "docs/recipes/queues.md#queues": {
@@ -217,6 +229,7 @@ export const expiries: Readonly<Record<string, Expiry>> = {
       await running.waitForOutput("newcomer");
     },
   },
+  "docs/recipes/registry.md#service-discovery": serves("orders"),
   "docs/recipes/registry.md#discovering": {
     ...reports(registers, "added newcomer"),
     ready: (_, running) => running.waitForOutput(/stand-in' \}\n\[/),
@@ -260,10 +273,8 @@ export const expiries: Readonly<Record<string, Expiry>> = {
     ready: (_, running) => running.waitForOutput("} 1\n"),
   },
   // It only keeps a client open.
-  "packages/config/README.md#quorateconfig": {
-    ...reports(sets("/config/orders", '{"poolSize":9,"endpoints":["newcomer"]}'), "newcomer"),
-    ready: (_, running) => running.waitForOutput("[ 'a' ]"),
-  },
+  "packages/config/README.md#quorateconfig": loadsConfig,
+  "packages/leader/README.md#quorateleader": leadsAgain,
   "packages/inspector/README.md#quorateinspector": inspects(printedPort),
   "packages/liveness/README.md#quorateliveness": keeps("/groups/workers/", {
     ready: (_, running) => running.waitForOutput("snapshot"),

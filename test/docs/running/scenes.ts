@@ -77,6 +77,15 @@ const vitest = [
   "--root",
 ];
 
+/** The block gets SIGTERM after it has printed `ready`, and must then exit by itself. */
+const stopsAfter = (ready: string, shows: RegExp): Scene => ({
+  shows,
+  meanwhile: async (_, running) => {
+    await running.waitForOutput(ready);
+    running.kill("SIGTERM");
+  },
+});
+
 /** By the block's name. */
 export const scenes: Readonly<Record<string, Scene>> = {
   "README.md#a-lock": { shows: /^holding the lock, fencing token \d+\n$/ },
@@ -106,11 +115,7 @@ export const scenes: Readonly<Record<string, Scene>> = {
     shows: /^\[ '1' \] 0 false\nremoved \/orders\/1\n/,
     isEndless: true,
   },
-  "docs/recipes/config.md#one-znode": {
-    before: poolSize,
-    shows: /^4\n\d+n? \{ poolSize: 4, features: \{\} \}\n/,
-    isEndless: true,
-  },
+  "docs/recipes/config.md#configuration": { shows: /^4\n\{ poolSize: 4 \}\n/, isEndless: true },
   "docs/recipes/config.md#when-zookeeper-is-unreachable": { before: poolSize, shows: /^$/ },
   "docs/recipes/config.md#history": { before: poolSize, shows: /^1 \S+ deploy-bot\n/ },
   "docs/recipes/config.md#spring-cloud-zookeeper-config": {
@@ -125,7 +130,7 @@ export const scenes: Readonly<Record<string, Scene>> = {
     before: async ({ client }) => {
       await client.create("/config/global/db", '{"host":"db.internal","port":5432}', { parents: true });
       await client.create("/config/orders");
-      await client.create("/config/orders-eu-1/db", '{"host":"db.eu-1","port":5432}', { parents: true });
+      await client.create("/config/orders-eu-1/db", '{"host":"db.eu-1"}', { parents: true });
     },
     shows: /^db\.eu-1\nchanged db\.host\n/,
     meanwhile: async ({ client }, running) => {
@@ -162,17 +167,17 @@ export const scenes: Readonly<Record<string, Scene>> = {
       running.kill("SIGTERM");
     },
   },
-  "docs/recipes/leader.md#run-something-as-leader 2": { shows: /^leading, token \d+\n/, isEndless: true },
+  "docs/recipes/leader.md#leader-election": stopsAfter("leading", /^leading\nstopping\n$/),
   "docs/recipes/leader.md#finding-the-leader": { shows: /^undefined\n\[\]\nundefined undefined\n/, isEndless: true },
   "docs/recipes/liveness.md#keeping-a-znode-alive": { shows: /^true\n$/ },
   "docs/recipes/liveness.md#health-checks": { shows: /kind: 'present'/ },
-  "docs/recipes/liveness.md#groups": { shows: /^true \[[^]*worker-1[^]*\[ 'worker-1' \]\n/, isEndless: true },
+  "docs/recipes/liveness.md#liveness": stopsAfter("members", /^members \[ '[\w-]+' \]\n/),
   "docs/recipes/liveness.md#alive-suspected-dead": {
     before: ({ client }) => client.create("/alive/worker-1", null, { mode: "ephemeral", parents: true }),
     shows: /^\/alive\/worker-1 alive [\d.]+\n/,
     isEndless: true,
   },
-  "docs/recipes/locks.md#mutex": { shows: /^\d+n\n$/ },
+  "docs/recipes/locks.md#locks": { shows: /^holding the lock, token \d+\n$/ },
   "docs/recipes/locks.md#fencing": { before: znodes("/invoices/last") },
   "docs/recipes/locks.md#running-a-migration-once": { shows: /^migrated\n$/ },
   "docs/recipes/unique-ids.md#worker-ids": { shows: /^\d+ \d+n\n$/ },
@@ -184,7 +189,7 @@ export const scenes: Readonly<Record<string, Scene>> = {
     },
   },
   "docs/recipes/locks.md#read-write-lock": { before: znodes("/catalogue"), shows: /\ntrue\n$/ },
-  "docs/recipes/locks.md#semaphore": { shows: /^at most five at a time\n$/ },
+  "docs/recipes/locks.md#semaphore": { shows: /^holding two of five permits\n$/ },
   "docs/recipes/locks.md#multi-lock": { before: znodes("/accounts/3", "/accounts/7") },
   "docs/recipes/writing-a-recipe.md#a-recipe-with-a-lease": { shows: /^create table\nadd index\n$/ },
   "docs/recipes/writing-a-recipe.md#a-recipe-without-a-lease": { shows: /^0 100\n$/ },
@@ -232,7 +237,7 @@ export const scenes: Readonly<Record<string, Scene>> = {
     shows:
       /^q0-a1-g\w+-\w+-0000000000 1 \{ id: '2026-1' \} no address\n\{ ready: 1, delayed: 0, claimed: 0, failed: 0 \}\n$/,
   },
-  "docs/recipes/registry.md#registering": { shows: /kind: 'present'/ },
+  "docs/recipes/registry.md#service-discovery": stopsAfter("serving", /^serving at port \d+\n$/),
   "docs/recipes/registry.md#discovering": {
     before: ordersServices(2),
     shows: /^2 false\n\{ from: 'the stand-in' \}\n\[\s+'[\w-]+',\s+'[\w-]+'\s+\]\n/,
@@ -317,12 +322,12 @@ export const scenes: Readonly<Record<string, Scene>> = {
     isEndless: true,
   },
   "docs/testing/real-ensembles.md#network-faults": { shows: /ConnectionLossError/ },
-  "packages/config/README.md#quorateconfig": { before: poolSize, shows: /^4\n1 \[ 'a' \]\n/, isEndless: true },
+  "packages/config/README.md#quorateconfig": { shows: /^4\n\{ poolSize: 4 \}\n/, isEndless: true },
   "packages/core/README.md#quoratecore": { before: znodes("/app"), shows: /^hello \d+n\n$/ },
-  "packages/leader/README.md#quorateleader": { shows: /^\d+n\n$/ },
+  "packages/leader/README.md#quorateleader": stopsAfter("leading", /^leading\nstopping\n$/),
   "packages/liveness/README.md#quorateliveness": { shows: /^true\nsnapshot\n/, isEndless: true },
   "packages/lock/README.md#quoratelock": { shows: /^\d+n\n$/ },
-  "packages/registry/README.md#quorateregistry": { shows: /^true\n$/ },
+  "packages/registry/README.md#quorateregistry": { shows: /^http:\/\/10\.0\.0\.1:8080\/\n$/ },
   "packages/schedule/README.md#quorateschedule": { shows: /^\d+n\n\[ 'done' \]\n$/ },
   "packages/shards/README.md#quorateshards": { shows: /^0 \d+n\n/, isEndless: true },
   "packages/sync/README.md#quoratesync": { meanwhile: fourMembers(1), shows: /^\[\]\n$/ },
