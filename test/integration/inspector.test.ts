@@ -45,8 +45,8 @@ test("the inspector reports a lock's hand-over, and marks the hold of an ended s
   await eventually(() => expect(lock()).toMatchObject({ holders: [{ id: "anna" }], waiting: [{ id: "boris" }] }));
   await other.close();
   await eventually(() => expect(lock()).toMatchObject({ holders: [{ id: "boris" }], waiting: [] }));
-  await eventually(() => reader.tenures[0]?.end === "lost");
-  expect(reader.tenures[1]).toMatchObject({ party: { id: "boris" }, fromMs: reader.tenures[0]?.toMs });
+  await eventually(() => reader.holds[0]?.end === "lost");
+  expect(reader.holds[1]).toMatchObject({ party: { id: "boris" }, fromMs: reader.holds[0]?.toMs });
   await (await next).release();
   await eventually(() => lock() === undefined);
 });

@@ -1,8 +1,9 @@
+// oxlint-disable typescript/no-deprecated -- tests the released names
 import { connect, type Lease, TimeoutError } from "@quorate/core";
 import type { CallOptions, WaitQueue } from "@quorate/core/recipe";
 import { type AcquireOptions, type MultiLease, MultiLock, Mutex, ReadWriteLock, Semaphore } from "@quorate/lock";
 import { EmbeddedServer } from "@quorate/testing";
-import { afterAll, expect, test } from "vitest";
+import { afterAll, expect, test, vi } from "vitest";
 
 type Signal = AbortSignal | undefined;
 
@@ -90,4 +91,11 @@ test.each(["read", "write"] as const)("the %s lock acquires through hold() and h
   await using _lease = await lock.acquire();
   expect(called).toEqual(["take", "hold", "holdInLine"]);
   expect(await client.children(`/${mode}`)).toHaveLength(1);
+});
+
+test("downgrade() acquires the read lock through holdBehind()", async () => {
+  const lock = new ReadWriteLock(client, "/downgrade");
+  const holdBehind = vi.spyOn(lock.read, "holdBehind");
+  await using _lease = await (await lock.write.acquire()).downgrade();
+  expect(holdBehind).toHaveBeenCalledOnce();
 });

@@ -262,6 +262,7 @@ export interface HoldRecord {
   readonly path: string;
   /** Only for shards. */
   readonly shard?: string;
+  /** The holder. The key is part of the HTTP responses, so it keeps its spelling. */
   readonly party: Participant;
   /**
    * When the hold began. If the inspector did not see a hand-over, this is the znode's creation time, the earliest
@@ -320,6 +321,7 @@ export interface Update {
   readonly sessions: number;
   readonly put: readonly Item[];
   readonly gone: readonly { readonly kind: ItemKind; readonly path: string }[];
+  /** The new and changed holds. The key is part of the HTTP responses, so it keeps its spelling. */
   readonly tenures: readonly HoldRecord[];
   /** All current problems, up to 1,000 of recipes. Missing if they have not changed. */
   readonly problems?: readonly Problem[];

@@ -158,7 +158,12 @@ export abstract class Lock<Options extends CallOptions = CallOptions, Held exten
   }
 
   /** The wait queues whose first contenders hold this lock. */
-  protected abstract get lines(): readonly WaitQueue[];
+  protected abstract get waitQueues(): readonly WaitQueue[];
+
+  /** @deprecated Use `waitQueues`. */
+  protected get lines(): readonly WaitQueue[] {
+    return this.waitQueues;
+  }
 
   /** Implements `acquire()`. `signal` combines the caller's signal and timeout. */
   protected abstract take(options: Options, signal: AbortSignal | undefined): Promise<Held>;
@@ -173,6 +178,7 @@ export abstract class Lock<Options extends CallOptions = CallOptions, Held exten
     return acquiring.catch(async (error: Error) => {
       if (!(error instanceof TimeoutError)) throw error;
       const remainingMs = deadline + cleanupTimeoutMs(this.client)() - timers.performance.now();
+      // oxlint-disable-next-line typescript/no-deprecated -- an application may have overridden the old name
       const holder = remainingMs > 0 ? await describeHolder(this.client, this.lines, remainingMs) : undefined;
       if (holder === undefined) throw error;
       const { op, path, outcome } = error;

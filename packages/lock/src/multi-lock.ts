@@ -78,7 +78,7 @@ export class MultiLock extends Lock<CallOptions, MultiLease> {
     return this.#lockAll(await this.client.whenConnected({ signal }), signal, false);
   }
 
-  protected override get lines(): readonly WaitQueue[] {
+  protected override get waitQueues(): readonly WaitQueue[] {
     return this.#queues;
   }
 

@@ -127,7 +127,7 @@ export class Mutex extends Lock<AcquireOptions> {
     return this.#acquirer(options, signal, false);
   }
 
-  protected override get lines(): readonly WaitQueue[] {
+  protected override get waitQueues(): readonly WaitQueue[] {
     return [this.#queue];
   }
 }

@@ -144,6 +144,12 @@ export abstract class ModeLock<Held extends Lease = Lease> extends Lock<ReadWrit
   }
 
   /** Creates a nested hold in this mode, directly after a hold of the same owner in either mode. */
+  holdNested(own: SessionHold, owner: unknown): Promise<NodeLease> {
+    // oxlint-disable-next-line typescript/no-deprecated -- an application may have overridden the old name
+    return this.holdBehind(own, owner);
+  }
+
+  /** @deprecated Use `holdNested()`. */
   async holdBehind(own: SessionHold, owner: unknown): Promise<NodeLease> {
     const { client, onSuspended, resource } = this;
     const onRelease = (): void => this.holds.remove(owner, lease);
@@ -170,7 +176,7 @@ export abstract class ModeLock<Held extends Lease = Lease> extends Lock<ReadWrit
     );
   }
 
-  protected override get lines(): readonly WaitQueue[] {
+  protected override get waitQueues(): readonly WaitQueue[] {
     return [writerQueue(this.path)];
   }
 
@@ -182,6 +188,12 @@ export abstract class ModeLock<Held extends Lease = Lease> extends Lock<ReadWrit
   protected abstract hold(session: Session, options: ModeAttemptOptions): Promise<Held | undefined>;
 
   /** Enqueues a new contender, and waits for the contenders that block it. */
+  protected enqueueAndHold(session: Session, options: ModeAttemptOptions): Promise<NodeLease | undefined> {
+    // oxlint-disable-next-line typescript/no-deprecated -- an application may have overridden the old name
+    return this.holdInLine(session, options);
+  }
+
+  /** @deprecated Use `enqueueAndHold()`. */
   protected async holdInLine(session: Session, options: ModeAttemptOptions): Promise<NodeLease | undefined> {
     const { owner, signal, waits } = options;
     const { onSuspended } = this;
@@ -226,7 +238,7 @@ export class ReadLock extends ModeLock {
   protected override async hold(session: Session, options: ModeAttemptOptions): Promise<Lease | undefined> {
     const { owner } = options;
     const own = this.#write.holds.of(owner) ?? this.holds.of(owner);
-    return own?.session === session ? this.holdBehind(own, owner) : this.holdInLine(session, options);
+    return own?.session === session ? this.holdNested(own, owner) : this.enqueueAndHold(session, options);
   }
 }
 
@@ -258,18 +270,18 @@ export class WriteLock extends ModeLock<WriteLease> {
   protected override async hold(session: Session, options: ModeAttemptOptions): Promise<WriteLease | undefined> {
     const { owner } = options;
     const own = this.holds.of(owner);
-    if (own?.session === session) return this.#writeLease(session, await this.holdBehind(own, owner), owner);
+    if (own?.session === session) return this.#writeLease(session, await this.holdNested(own, owner), owner);
     if (this.#read().holds.of(owner) !== undefined) {
       const message = `cannot acquire the write lock ${this.path} while the same owner holds the read lock: it would deadlock`;
       throw new UpgradeRefusedError(message, { op: "acquire", path: this.path });
     }
-    const lease = await this.holdInLine(session, options);
+    const lease = await this.enqueueAndHold(session, options);
     return lease && this.#writeLease(session, lease, owner);
   }
 
   #writeLease(session: Session, lease: NodeLease, owner: unknown): WriteLease {
     const downgrade = async (): Promise<Lease> => {
-      const reading = this.#read().holdBehind({ session, lease }, owner);
+      const reading = this.#read().holdNested({ session, lease }, owner);
       lease.keepUntil(reading);
       const reader = await reading;
       await lease.release();

@@ -121,7 +121,7 @@ export class Semaphore extends Lock<SemaphoreAcquireOptions> {
     return this.#attempt(await this.client.whenConnected({ signal }), permits, { signal, waits: false });
   }
 
-  protected override get lines(): readonly WaitQueue[] {
+  protected override get waitQueues(): readonly WaitQueue[] {
     return [this.#permitQueue];
   }
 

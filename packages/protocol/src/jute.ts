@@ -101,7 +101,7 @@ const minFreeBytes = 512;
  */
 export class Writer {
   #bytes: Buffer = noBytes;
-  /** A view of the same memory, which writes numbers without a call into Node.js. */
+  /** A DataView of `#bytes`. Its writes are faster than Buffer's. */
   #numbers: DataView = noNumbers;
   /** The offset of the first byte that `take()` has not returned yet. */
   #start = 0;

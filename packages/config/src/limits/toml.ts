@@ -52,13 +52,13 @@ class TomlScanner {
     } else if (character === "=") this.#expect("value");
     else if (character === "\n" && this.#open.length === 0) this.#expect("key");
     else if (character === ",") this.#expect(this.#open.at(-1) === "{" ? "key" : "value");
-    else if (character === "[" || character === "{") this.#opening(character);
+    else if (character === "[" || character === "{") this.#onOpeningBracket(character);
     else if (character === "]" || character === "}") {
       if (this.#open.pop() === "{") this.#keyScope++;
     }
   }
 
-  #opening(bracket: string): void {
+  #onOpeningBracket(bracket: string): void {
     // The library's tables have no prototype.
     this.#size.add(this.#expects === "key" || bracket === "{" ? sizes.dictionary : sizes.object);
     if (this.#expects === "value") {

@@ -18,7 +18,7 @@ export interface TlsOptions
 /** The TLS options for one connection. */
 export interface CurrentTls {
   readonly options: TlsOptions;
-  /** The reason why newer options were rejected, if they were. */
+  /** The error of the latest reload, if it failed. `options` are then the last valid ones. */
   readonly refused?: Error | undefined;
 }
 

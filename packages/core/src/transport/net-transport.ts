@@ -15,9 +15,9 @@ export const netTransport: Transport = {
   },
   checkTls: (options) => void tlsModule().createSecureContext(options),
   connect(target, events) {
-    const { options, refused } = target.tls?.current?.() ?? { options: target.tls, refused: undefined };
+    const { options, refused: reloadError } = target.tls?.current?.() ?? { options: target.tls, refused: undefined };
     const renewed = { ...target, tls: options };
-    return new SocketStream(renewed, refused === undefined ? events : withReason(events, refused));
+    return new SocketStream(renewed, reloadError === undefined ? events : withReason(events, reloadError));
   },
 };
 
@@ -39,7 +39,7 @@ export function exitStreamsOf(transport: Transport): ExitStreams | undefined {
  * Until the server has responded, each error also mentions that the renewed TLS options were invalid, since that may be
  * the cause.
  */
-function withReason(events: StreamEvents, refused: Error): StreamEvents {
+function withReason(events: StreamEvents, reloadError: Error): StreamEvents {
   let hasResponded = false;
   return {
     open: () => events.open(),
@@ -48,7 +48,7 @@ function withReason(events: StreamEvents, refused: Error): StreamEvents {
       events.data(chunk);
     },
     close(cause) {
-      const reason = `using the last valid TLS options, because the new ones are invalid: ${refused.message}`;
+      const reason = `using the last valid TLS options, because the new ones are invalid: ${reloadError.message}`;
       events.close(hasResponded ? cause : new Error(`${cause.message} (${reason})`, { cause }));
     },
   };

@@ -19,11 +19,11 @@ export function renewedTls(read: () => TlsOptions, logger: Logger): RenewableTls
       lastValid = validated(read());
       return { options: lastValid };
     } catch (error) {
-      const refused = isError(error) ? error : new Error(describeError(error, 1_000));
+      const reloadError = isError(error) ? error : new Error(describeError(error, 1_000));
       warnPerAttempt(logger, "the new TLS options are invalid; continuing with the last valid ones", {
-        cause: refused,
+        cause: reloadError,
       });
-      return { options: lastValid, refused };
+      return { options: lastValid, refused: reloadError };
     }
   };
   return { ...lastValid, current };

@@ -26,7 +26,7 @@ export interface OneShotsOptions {
   readonly logger: Logger;
   coverageOf(path: string): Coverage;
   /** Called with each path that lost its last listener. */
-  released(path: string): void;
+  onLastListenerRemoved(path: string): void;
 }
 
 interface OneShotRecord {
@@ -160,7 +160,7 @@ export class OneShots {
     this.#verified(shot);
     if (shots.size > 0) return true;
     this.#shots.delete(shot.path);
-    this.#options.released(shot.path);
+    this.#options.onLastListenerRemoved(shot.path);
     return true;
   }
 

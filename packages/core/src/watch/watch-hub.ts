@@ -51,7 +51,7 @@ export class WatchHub {
       removals: this.#removals,
       logger: this.#logger,
       coverageOf: (path) => this.#watches.get(path)?.coverage ?? "nothing",
-      released: (path) => this.#removeIfUnused(path),
+      onLastListenerRemoved: (path) => this.#removeIfUnused(path),
     });
     this.#context = {
       link: undefined,
@@ -207,7 +207,7 @@ export class WatchHub {
     this.#watches.delete(path);
     const { link } = this.#context;
     if (link !== undefined && shared?.needsRemoval === true) this.#removals.remove(link, path, WatcherType.any);
-    else this.#removals.released(path);
+    else this.#removals.onLastListenerRemoved(path);
     shared?.dispose();
   }
 }

@@ -14,7 +14,7 @@ export class WatchRemover {
   readonly #retries = new RetryTimer(() => this.retryNow());
   #link: SessionLink | undefined;
 
-  /** @param isWanted whether a path is being watched again. Its removal then waits for `released()`. */
+  /** @param isWanted whether a path is being watched again. Its removal then waits for `onLastListenerRemoved()`. */
   constructor(isWanted: (path: string) => boolean) {
     this.#isWanted = isWanted;
   }
@@ -38,7 +38,7 @@ export class WatchRemover {
   }
 
   /** Call when a path has lost its last listener. */
-  released(path: string): void {
+  onLastListenerRemoved(path: string): void {
     if (this.#postponed.has(path)) this.#retries.schedule();
   }
 

@@ -46,7 +46,7 @@ describe("ServerClock", () => {
     expect([clock.earliestMs, clock.isFresh]).toEqual([noon, true]);
   });
 
-  it("counts a suspension of the machine", async () => {
+  it("includes the time during which the machine was suspended", async () => {
     await clock.refresh(stampedAt(noon));
     clocks.sleep(60_000);
     expect(clock.earliestMs).toBeCloseTo(noon + 60_000, -2);

@@ -37,8 +37,8 @@ export class HoldHistory {
   }
 
   /** When a current holder acquired its hold, or undefined if it holds nothing. */
-  heldSinceMs(party: Participant): number | undefined {
-    return this.#active.get(identityOf(party))?.fromMs;
+  heldSinceMs(holder: Participant): number | undefined {
+    return this.#active.get(identityOf(holder))?.fromMs;
   }
 
   /** Records that this hold ended because its session did. */
@@ -115,14 +115,19 @@ function resourceOf({ path, shard }: Holding): string {
 }
 
 function holdingsIn(item: Item | undefined): readonly Holding[] {
-  const held = (party: Participant): boolean => party.unreadable !== true;
+  const held = (holder: Participant): boolean => holder.unreadable !== true;
   switch (item?.kind) {
     case "lock":
-      return item.holders.filter(held).map((party) => ({ kind: "lock", path: item.path, party }));
+      return item.holders.filter(held).map((holder) => ({ kind: "lock", path: item.path, party: holder }));
     case "leader":
       return item.leader === undefined ? [] : [{ kind: "leader", path: item.path, party: item.leader }];
     case "shards":
-      return Object.entries(item.owners).map(([shard, party]) => ({ kind: "shards", path: item.path, shard, party }));
+      return Object.entries(item.owners).map(([shard, holder]) => ({
+        kind: "shards",
+        path: item.path,
+        shard,
+        party: holder,
+      }));
     default:
       return [];
   }

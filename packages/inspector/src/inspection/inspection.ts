@@ -83,7 +83,7 @@ export class Inspection implements AsyncDisposable {
     this.#client = client;
     this.#options = options;
     this.#feed = new UpdateFeed(
-      () => this.#model.tenures,
+      () => this.#model.holdRecords,
       (count) => this.#pollServers(count > 0),
       () => this.#model.nowMs,
     );

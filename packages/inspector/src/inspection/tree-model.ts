@@ -50,7 +50,7 @@ export class TreeModel {
   }
 
   /** All retained hold records. */
-  get tenures(): Iterable<HoldRecord> {
+  get holdRecords(): Iterable<HoldRecord> {
     return this.#history;
   }
 
@@ -150,8 +150,8 @@ export class TreeModel {
   #refresh(items: Items, diagnosis: LiveDiagnosis | undefined): void {
     const { nowMs } = this;
     const changes = items.refresh(wallClockMs());
-    const tenures = this.#history.apply(changes, this.#sessions, nowMs);
-    for (const hold of tenures) {
+    const holds = this.#history.apply(changes, this.#sessions, nowMs);
+    for (const hold of holds) {
       const witness = hold.end === "unknown" ? this.#sessions.witnessOf(hold.party.session) : undefined;
       if (witness !== undefined) void this.#detectSessionLoss(hold, witness);
     }
@@ -165,7 +165,7 @@ export class TreeModel {
     this.#feed.setStatus({ complete: this.#isComplete, sessions: this.#sessions.count });
     const put = changes.flatMap(({ item }) => item ?? []);
     const gone = changes.flatMap(({ item, before }) => (item === undefined && before !== undefined ? before : []));
-    this.#feed.publish(put, gone, tenures);
+    this.#feed.publish(put, gone, holds);
   }
 
   /**

@@ -56,19 +56,15 @@ export class UpdateFeed {
   }
 
   /** @param gone the keys of removed items */
-  publish(
-    put: readonly Item[],
-    gone: readonly Pick<Item, "kind" | "path">[],
-    tenures: readonly HoldRecord[] = [],
-  ): void {
+  publish(put: readonly Item[], gone: readonly Pick<Item, "kind" | "path">[], holds: readonly HoldRecord[] = []): void {
     for (const item of put) this.#items.set(keyOf(item.kind, item.path), item);
     for (const { kind, path } of gone) this.#items.delete(keyOf(kind, path));
-    if (put.length + gone.length + tenures.length === 0) return;
+    if (put.length + gone.length + holds.length === 0) return;
     for (const subscriber of this.#subscribers) {
       if (!subscriber.needsSnapshot) {
         for (const { kind, path } of [...put, ...gone]) subscriber.items.set(keyOf(kind, path), { kind, path });
-        for (const hold of tenures) subscriber.tenures.set(hold.id, hold);
-        subscriber.needsSnapshot = subscriber.items.size + subscriber.tenures.size > maxPending;
+        for (const hold of holds) subscriber.holds.set(hold.id, hold);
+        subscriber.needsSnapshot = subscriber.items.size + subscriber.holds.size > maxPending;
       }
       subscriber.wakeup.notify();
     }
@@ -87,7 +83,7 @@ export class UpdateFeed {
   async *#updates(signal: AbortSignal): AsyncGenerator<Update, void, undefined> {
     const subscriber: Subscriber = {
       items: new Map(),
-      tenures: new Map(),
+      holds: new Map(),
       needsSnapshot: true,
       needsProblems: true,
       wakeup: new Notifier(),
@@ -100,7 +96,7 @@ export class UpdateFeed {
       for (await subscriber.wakeup.wait(); !signal.aborted && this.#end === undefined; await subscriber.wakeup.wait()) {
         const update = subscriber.needsSnapshot ? this.#snapshot() : this.#changesFor(subscriber);
         subscriber.items.clear();
-        subscriber.tenures.clear();
+        subscriber.holds.clear();
         const hasProblems = subscriber.needsSnapshot || subscriber.needsProblems;
         subscriber.needsSnapshot = false;
         subscriber.needsProblems = false;
@@ -119,21 +115,21 @@ export class UpdateFeed {
     return { anew: true, atMs: this.#now(), ...this.#status, put, gone: [], tenures: [...this.#holdRecords()] };
   }
 
-  #changesFor({ items, tenures }: Subscriber): Update {
+  #changesFor({ items, holds }: Subscriber): Update {
     const [put, gone] = [[] as Item[], [] as Pick<Item, "kind" | "path">[]];
     for (const [key, id] of items) {
       const item = this.#items.get(key);
       if (item === undefined) gone.push(id);
       else put.push(item);
     }
-    return { atMs: this.#now(), ...this.#status, put, gone, tenures: [...tenures.values()] };
+    return { atMs: this.#now(), ...this.#status, put, gone, tenures: [...holds.values()] };
   }
 }
 
 interface Subscriber {
   /** The items that have changed since the subscriber's last update, by key. */
   readonly items: Map<string, Pick<Item, "kind" | "path">>;
-  readonly tenures: Map<number, HoldRecord>;
+  readonly holds: Map<number, HoldRecord>;
   /** True if the subscriber is new or has fallen too far behind. */
   needsSnapshot: boolean;
   /** True if the problems have changed since its last update. */

@@ -7,7 +7,7 @@ import { duration, inOrder, timeOf } from "./format.ts";
 import { HolderColours } from "./holder-colours.ts";
 import { Fold, Name, PathLink, Switch, Time } from "./parts.tsx";
 import { parameter } from "./route.ts";
-import { tenures } from "./state.ts";
+import { holdRecords } from "./state.ts";
 
 const spans = [
   ["1 min", 60_000],
@@ -30,20 +30,20 @@ interface Lane {
   readonly path: string;
   readonly shard: string | undefined;
   /** Oldest first. */
-  readonly tenures: readonly HoldRecord[];
+  readonly holds: readonly HoldRecord[];
 }
 
 const lanes: ReadonlySignal<readonly Lane[]> = computed(() => {
-  colours.update(tenures.value.values(), now.peek());
-  const byKey = new Map<string, Lane & { readonly tenures: HoldRecord[] }>();
-  const all = [...tenures.value.values()].sort(
+  colours.update(holdRecords.value.values(), now.peek());
+  const byKey = new Map<string, Lane & { readonly holds: HoldRecord[] }>();
+  const all = [...holdRecords.value.values()].sort(
     (a, b) => a.fromMs - b.fromMs || (a.toMs ?? Number.MAX_VALUE) - (b.toMs ?? Number.MAX_VALUE),
   );
   for (const hold of all) {
     const { path, shard } = hold;
     const key = `${path} ${shard}`;
-    const lane = byKey.get(key) ?? { path, shard, tenures: [] };
-    lane.tenures.push(hold);
+    const lane = byKey.get(key) ?? { path, shard, holds: [] };
+    lane.holds.push(hold);
     byKey.set(key, lane);
   }
   return [...byKey].sort(([a], [b]) => inOrder(a, b)).map(([, lane]) => lane);
@@ -54,14 +54,14 @@ const lanes: ReadonlySignal<readonly Lane[]> = computed(() => {
  * tracks.
  */
 const spanMs: ReadonlySignal<number> = computed(() => {
-  const knownMs = now.value - Math.min(...lanes.value.map(({ tenures: [first] }) => first?.fromMs ?? now.value));
+  const knownMs = now.value - Math.min(...lanes.value.map(({ holds: [first] }) => first?.fromMs ?? now.value));
   return Math.min(wantedMs.value, Math.max(knownMs, spans[0][1]));
 });
 
 /** A timeline with one bar per hold. */
 export function OverTime(): JSX.Element {
   const fromMs = now.value - spanMs.value;
-  const hasChanged = ({ tenures: all }: Lane): boolean =>
+  const hasChanged = ({ holds: all }: Lane): boolean =>
     all.some((one) => (one.toMs ?? 0) > fromMs || (one.fromMs > fromMs && all.length > 1));
   const shown = withUnchanged.text.value !== "" ? lanes.value : lanes.value.filter(hasChanged);
   return (
@@ -104,7 +104,7 @@ export function OverTime(): JSX.Element {
 
 /** The colour of each holder in the time range. */
 function Legend({ of, fromMs }: { readonly of: readonly Lane[]; readonly fromMs: number }): JSX.Element {
-  const holds = of.flatMap((lane) => lane.tenures).filter(({ toMs = fromMs }) => toMs >= fromMs);
+  const holds = of.flatMap((lane) => lane.holds).filter(({ toMs = fromMs }) => toMs >= fromMs);
   const ids = [...new Set(holds.map(({ party }) => party.id))].sort(inOrder);
   const row = (id: string): JSX.Element => (
     <li key={id}>
@@ -129,7 +129,7 @@ function LaneRow({ lane }: { readonly lane: Lane }): JSX.Element {
         {shard !== undefined && <span class="muted">shard {shard}</span>}
       </h2>
       <div>
-        {tracksOf(lane.tenures).map((track, index) => (
+        {tracksOf(lane.holds).map((track, index) => (
           <div key={index} class="track">
             {barsOf(track).map(({ hold, left, width }) => (
               <span
@@ -198,7 +198,7 @@ const shownChanges = 20;
 
 /** Lists the holds that ended most recently, newest first. */
 function RecentChanges(): JSX.Element | null {
-  const ended = [...tenures.value.values()].filter(({ toMs }) => toMs !== undefined);
+  const ended = [...holdRecords.value.values()].filter(({ toMs }) => toMs !== undefined);
   if (ended.length === 0) return null;
   const newest = ended.sort((a, b) => (b.toMs ?? 0) - (a.toMs ?? 0)).slice(0, shownChanges);
   return (

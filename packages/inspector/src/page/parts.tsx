@@ -47,20 +47,20 @@ export function PathLink({ path }: { readonly path: string }): JSX.Element {
 }
 
 interface ParticipantProps {
-  readonly party: Participant;
+  readonly participant: Participant;
   /** The style of the chip. Holders are highlighted. */
   readonly as: "holds" | "waits" | "off";
   readonly children?: ComponentChildren;
 }
 
-export function ParticipantChip({ party, as, children }: ParticipantProps): JSX.Element {
-  const { id, host, path, session, unreadable } = party;
+export function ParticipantChip({ participant, as, children }: ParticipantProps): JSX.Element {
+  const { id, host, path, session, unreadable } = participant;
   const title = [id, host, `session ${session}`, path]
     .filter((part) => part !== undefined)
     .map(escapeLine)
     .join("\n");
   return (
-    <a class={`party ${as}`} href={linkTo("tree", path)} title={title}>
+    <a class={`participant ${as}`} href={linkTo("tree", path)} title={title}>
       <Name of={unreadable === true ? "no read permission" : id} />
       {children}
     </a>

@@ -76,7 +76,7 @@ export const root: Signal<string> = signal("/");
 export const inspector: Signal<Pick<Update, "connection" | "complete" | "sessions"> | undefined> = signal(undefined);
 
 /** The past and current holders of locks, leaderships and shards, oldest first. */
-export const tenures: Signal<ReadonlyMap<number, HoldRecord>> = signal(new Map());
+export const holdRecords: Signal<ReadonlyMap<number, HoldRecord>> = signal(new Map());
 
 /** All current problems. */
 export const problems: Signal<readonly Problem[]> = signal([]);
@@ -114,9 +114,9 @@ export function apply(update: Update): void {
     for (const key of missing) markGone(key);
     for (const kind of changed) resort(kind);
     if (anew || update.tenures.length > 0) {
-      const known = new Map(anew ? [] : tenures.value);
-      for (const tenure of update.tenures) known.set(tenure.id, tenure);
-      tenures.value = capped(known);
+      const known = new Map(anew ? [] : holdRecords.value);
+      for (const hold of update.tenures) known.set(hold.id, hold);
+      holdRecords.value = capped(known);
     }
     if (update.problems !== undefined) problems.value = update.problems;
     inspector.value = { connection, complete, sessions };

@@ -40,12 +40,12 @@ test("updates() reports a lock's holder, its waiters, the hand-over and the fina
   await eventually(() => expect(lock()).toMatchObject({ type: "mutex", holders: [{ id: "boris" }], waiting: [] }));
   await (await second).release();
   await eventually(() => lock() === undefined);
-  const [one, two] = reader.tenures;
+  const [one, two] = reader.holds;
   expect(one).toMatchObject({ kind: "lock", path: "/locks/backup", party: { id: "anna" }, end: "released" });
   expect(two).toMatchObject({ party: { id: "boris" }, fromMs: one?.toMs, end: "unknown" });
   // The session reappears.
   await using _next = await new Mutex(client, "/locks/other").acquire();
-  await eventually(() => reader.tenures[1]?.end === "released");
+  await eventually(() => reader.holds[1]?.end === "released");
 });
 
 test.each(["dies", "continues in a new session"])(
@@ -54,14 +54,12 @@ test.each(["dies", "continues in a new session"])(
     const other = await connect(server.connectString);
     await new Mutex(other, "/locks/backup", { id: "anna" }).acquire();
     await new Group(other, "/workers").join("anna");
-    await eventually(() => reader.item("group", "/workers") && reader.tenures.length === 1);
+    await eventually(() => reader.item("group", "/workers") && reader.holds.length === 1);
     expect(reader.last).toMatchObject({ sessions: 1, connection: "connected", complete: true });
     // The client releases nothing, so the server deletes the znodes when the session ends.
     if (how === "dies") await other.close();
     else server.expireSession(other.session.id);
-    await eventually(() =>
-      expect(reader.tenures[0]).toMatchObject({ end: "lost", toMs: expect.any(Number) as number }),
-    );
+    await eventually(() => expect(reader.holds[0]).toMatchObject({ end: "lost", toMs: expect.any(Number) as number }));
     await other.close();
   },
 );
@@ -70,14 +68,14 @@ test("a hold is not marked as lost after a quick but clean shutdown", async () =
   const other = await connect(server.connectString);
   const lease = await new Mutex(other, "/locks/backup", { id: "anna" }).acquire();
   const member = await new Group(other, "/workers").join("anna");
-  await eventually(() => reader.item("group", "/workers") && reader.tenures.length === 1);
+  await eventually(() => reader.item("group", "/workers") && reader.holds.length === 1);
   await lease.release();
   await member.close();
   await other.close();
-  await eventually(() => reader.tenures[0]?.end !== undefined);
+  await eventually(() => reader.holds[0]?.end !== undefined);
   await using _next = await new Mutex(client, "/locks/next").acquire();
   await eventually(() => reader.item("lock", "/locks/next") !== undefined);
-  expect(reader.tenures[0]?.end).not.toBe("lost");
+  expect(reader.holds[0]?.end).not.toBe("lost");
 });
 
 test("updates() does not report the wait queue of a semaphore without permits as a mutex", async () => {
@@ -180,7 +178,7 @@ test("updates() reports the owner of each shard, with one hold record per shard"
   await eventually(() =>
     expect(reader.item("shards", "/shards")).toMatchObject({ count: 3, members: [owner], owners }),
   );
-  expect(new Set(reader.tenures.map(({ shard }) => shard))).toEqual(new Set(["0", "1", "2"]));
+  expect(new Set(reader.holds.map(({ shard }) => shard))).toEqual(new Set(["0", "1", "2"]));
   stop.abort();
   await running;
   await eventually(() =>
@@ -192,7 +190,7 @@ test("updates() reports the owner of each shard, with one hold record per shard"
       owners: {},
     }),
   );
-  expect(reader.tenures.every(({ toMs }) => toMs !== undefined)).toBe(true);
+  expect(reader.holds.every(({ toMs }) => toMs !== undefined)).toBe(true);
 });
 
 test("updates() reports a configuration, and configVersions() returns its history", async () => {

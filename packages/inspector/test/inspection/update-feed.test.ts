@@ -3,8 +3,8 @@ import { UpdateFeed } from "../../src/inspection/update-feed.ts";
 import type { GroupItem } from "../../src/view.ts";
 
 function group(path: string, count: number): GroupItem {
-  const party = { path, id: "me", sinceMs: 0, session: "0x1" };
-  return { kind: "group", path, members: Array.from({ length: count }, () => party) };
+  const participant = { path, id: "me", sinceMs: 0, session: "0x1" };
+  return { kind: "group", path, members: Array.from({ length: count }, () => participant) };
 }
 
 test("a slow subscriber gets the latest state of each item, and the removed items", async () => {

@@ -21,12 +21,12 @@ const nothing: Update = {
   tenures: [],
 };
 
-function party(id: string): Participant {
+function participant(id: string): Participant {
   return { path: `/locks/${id}`, id, sinceMs: 1_000, session: "0x1" };
 }
 
 function lock(path: string, holder: string): LockItem {
-  return { kind: "lock", path, type: "mutex", holders: [party(holder)], waiting: [] };
+  return { kind: "lock", path, type: "mutex", holders: [participant(holder)], waiting: [] };
 }
 
 const shown = (): readonly string[] => listOf("lock").value.map(({ path }) => path);
@@ -64,10 +64,10 @@ test("a removed item stays listed for a while, so that a lock that reappears doe
 });
 
 test("holdsSince() returns when the holder acquired the lock, not when it started to wait", () => {
-  const hold = { id: 1, kind: "lock", path: "/a", party: party("ada"), fromMs: 5_000 } as const;
-  expect(holdsSince(party("ada"))).toBe(1_000);
+  const hold = { id: 1, kind: "lock", path: "/a", party: participant("ada"), fromMs: 5_000 } as const;
+  expect(holdsSince(participant("ada"))).toBe(1_000);
   apply({ ...nothing, tenures: [hold] });
-  expect(holdsSince(party("ada"))).toBe(5_000);
+  expect(holdsSince(participant("ada"))).toBe(5_000);
   apply({ ...nothing, tenures: [{ ...hold, toMs: 6_000 }] });
-  expect(holdsSince(party("ada"))).toBe(1_000);
+  expect(holdsSince(participant("ada"))).toBe(1_000);
 });

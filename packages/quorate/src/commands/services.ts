@@ -70,17 +70,15 @@ async function watchNames(run: Connected, registry: Registry): Promise<void> {
   await using names = await registry.services({ signal: run.signal });
   for await (const change of names.watch({ signal: run.signal })) {
     const changed = change.type === "snapshot" ? change.names : [change.name];
-    const type = change.type === "snapshot" ? "there" : change.type;
-    for (const name of changed) printEvent(run, type, { name }, safeLine(name));
+    for (const name of changed) printEvent(run, change.type, { name }, safeLine(name));
   }
 }
 
 async function watchInstances(run: Connected, service: Service): Promise<void> {
   for await (const change of service.watch({ signal: run.signal })) {
     const changed = change.type === "snapshot" ? change.instances : [change.instance];
-    const type = change.type === "snapshot" ? "there" : change.type;
     for (const instance of changed)
-      printEvent(run, type, json(instance), `${addressOf(instance)}  ${safeLine(instance.id)}`);
+      printEvent(run, change.type, json(instance), `${addressOf(instance)}  ${safeLine(instance.id)}`);
   }
 }
 
@@ -101,9 +99,11 @@ async function showInstances({ out }: Connected, instances: readonly ServiceInst
   return instances.length === 0 ? ExitStatus.no : ExitStatus.ok;
 }
 
-function printEvent({ out }: Run, type: string, what: object, text: string): void {
+function printEvent({ out }: Run, change: string, what: object, text: string): void {
   const now = wallClockMs();
-  out.event({ time: isoTime(now), type, ...what }, `${out.colors.dim(timeOfDay(now))}  ${type.padEnd(7)}  ${text}`);
+  // Scripts match the type in the JSON output, so it keeps its spelling.
+  const [type, label] = change === "snapshot" ? ["there", "present"] : [change, change];
+  out.event({ time: isoTime(now), type, ...what }, `${out.colors.dim(timeOfDay(now))}  ${label.padEnd(7)}  ${text}`);
 }
 
 function addressOf({ address = "?", port, sslPort }: ServiceInstance): string {

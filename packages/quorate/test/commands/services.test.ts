@@ -20,8 +20,10 @@ test("services brackets IPv6 addresses, and --watch starts with the current stat
     stdout: expect.stringMatching(/^one +\[2001:db8::7\]:80 /m),
   });
   for (const [args, expected] of [
-    [["services", "six", "--watch"], /there +\[2001:db8::7\]:80 {2}one\n/],
-    [["services", "--watch"], /there +six\n/],
+    [["services", "six", "--watch"], /present +\[2001:db8::7\]:80 {2}one\n/],
+    [["services", "--watch"], /present +six\n/],
+    [["services", "six", "--watch", "--json"], /"type":"there"/],
+    [["services", "--watch", "--json"], /"type":"there","name":"six"/],
   ] as const) {
     const watching = new Call(args, server);
     await watching.says(expected);

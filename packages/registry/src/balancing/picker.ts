@@ -58,7 +58,7 @@ export class Picker<Payload> {
 
   constructor(options: PickerOptions<Payload>) {
     this.#options = options;
-    // Each process has its own warm-up times, so they would disagree on the instance of a key.
+    // Each process has its own warm-up times, so two processes could map one key to different instances.
     this.#warmUp = isSticky(options.strategy) ? undefined : options.warmUp;
     this.#ownKey = options.random.uuid();
     this.#healthy = { of: [], without: new Set(), rest: [] };

@@ -25,7 +25,7 @@ import { type Block, BlockSource, CounterResetError } from "./block-source.ts";
 export interface IdGeneratorOptions {
   /** How many ids one write reserves. Default 1000. */
   readonly blockSize?: number | undefined;
-  /** The counter's value while its znode is missing or empty. The first id is one more. Default 0n. */
+  /** The counter's value while its znode is missing or empty. The first id is `initial + 1`. Default 0n. */
   readonly initial?: bigint | number | undefined;
   /** The ACL for the znode if this generator creates it. Default: the client's ACL. */
   readonly acl?: readonly Acl[] | undefined;

@@ -58,7 +58,7 @@ export async function applyChange(context: ChangeContext, change: Change, option
       return retryAll(context, path, selectionIn(change), options);
     case "discard-failed-items":
       requireItem(context, "queue", change);
-      return discardAll(context, path, { ...selectionIn(change), upTo: zxidIn("upTo", change.upTo) }, options);
+      return discardAll(context, path, { ...selectionIn(change), upTo: parseZxid("upTo", change.upTo) }, options);
     case "pause-schedule":
       await assertScheduleAsShown(context, change, options);
       return pauseSchedule(client, path, options);
@@ -174,17 +174,17 @@ function shownIn<Shown extends object>({ shown }: { readonly shown?: Shown }): S
 
 function selectionIn({ upTo, count }: ShownFailures): Selection {
   return {
-    ...(upTo !== undefined && { upTo: zxidIn("upTo", upTo) }),
+    ...(upTo !== undefined && { upTo: parseZxid("upTo", upTo) }),
     ...(count !== undefined && { count: checked("count", count, "number") }),
   };
 }
 
 function versionIn({ version, mzxid }: Omit<ConfigReference, "path">): number | ExpectedVersion {
   checked("version", version, "number");
-  return mzxid === undefined ? version : { version, mzxid: zxidIn("mzxid", mzxid) };
+  return mzxid === undefined ? version : { version, mzxid: parseZxid("mzxid", mzxid) };
 }
 
-function zxidIn(name: string, text: string): bigint {
+function parseZxid(name: string, text: string): bigint {
   if (/^-?\d{1,19}$/.test(checked(name, text, "string"))) return BigInt(text);
   throw invalidArgument(name, "a decimal integer", text, { op: "change" });
 }

@@ -22,12 +22,14 @@ export const lockLayout: Layout<LockItem> = {
   itemAt(path, tree, before) {
     const [lock] = locksAt(path, (at) => childrenWithPermits(at, tree));
     if (lock === undefined) return undefined;
-    const known = new Map([...(before?.holders ?? []), ...(before?.waiting ?? [])].map((party) => [party.path, party]));
+    const known = new Map(
+      [...(before?.holders ?? []), ...(before?.waiting ?? [])].map((participant) => [participant.path, participant]),
+    );
     const { kind: type, holders, waiting } = lock;
     const read = (at: string): LockParticipant | undefined => {
-      const party = participantAt(at, tree, known.get(at));
-      if (party === undefined || type !== "read-write") return party;
-      return { ...party, mode: isReader(nodeName(at)) ? "read" : "write" };
+      const participant = participantAt(at, tree, known.get(at));
+      if (participant === undefined || type !== "read-write") return participant;
+      return { ...participant, mode: isReader(nodeName(at)) ? "read" : "write" };
     };
     const { limit, untilMs } = type === "semaphore" ? semaphoreLimit(lock, tree) : {};
     return {
@@ -51,9 +53,9 @@ function participantAt(path: string, tree: ZnodeTree, before: Participant | unde
   if (znode === undefined) return undefined;
   const lock = tree.get(parentPath(path));
   const { id, host, revoked } = contenderOf(path, znode.unreadable === true ? "unreadable" : znode, lock);
-  const party = participantOf(znode, id, host);
-  if (revoked !== true) return party;
+  const participant = participantOf(znode, id, host);
+  if (revoked !== true) return participant;
   // Curator's revocation request overwrites the holder's id without a copy.
-  const named = before !== undefined && identityOf(before) === identityOf(party) ? before : undefined;
+  const named = before !== undefined && identityOf(before) === identityOf(participant) ? before : undefined;
   return { ...participantOf(znode, id ?? named?.id, host ?? named?.host), asked: true };
 }

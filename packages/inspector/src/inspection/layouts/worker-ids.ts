@@ -28,8 +28,8 @@ export const workerIdsLayout: Layout<WorkerIdsItem> = {
     const held = [...claims].sort(([a], [b]) => a - b);
     const holders = listParticipants(held, ([workerId, rivals]) => {
       // The earliest claim wins, and the others withdraw.
-      const party = read(sortContenders(rivals, `worker-${workerId}-`)[0]?.name);
-      return party && { ...party, workerId };
+      const participant = read(sortContenders(rivals, `worker-${workerId}-`)[0]?.name);
+      return participant && { ...participant, workerId };
     });
     const waiters = sortContenders(names, "waiter-");
     const waiting = listParticipants(waiters, ({ name }) => read(name));

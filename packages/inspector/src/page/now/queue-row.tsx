@@ -40,7 +40,7 @@ export function QueueRow({ item }: { readonly item: QueueItem }): JSX.Element {
           {claimed
             .filter((claim, index) => index < shownFailures || isWantedJob(claim))
             .map((claim) => (
-              <ParticipantChip key={claim.path} party={claim} as="holds">
+              <ParticipantChip key={claim.path} participant={claim} as="holds">
                 <Age since={claim.sinceMs} />
                 <JobId of={claim} />
               </ParticipantChip>

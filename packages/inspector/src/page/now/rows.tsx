@@ -32,9 +32,9 @@ export function Participants({
   const rest = Math.max(0, of.length - maxInRow) + more;
   return (
     <>
-      {of.slice(0, maxInRow).map((party) => (
-        <ParticipantChip key={party.path} party={party} as={as}>
-          <Mode of={party} />
+      {of.slice(0, maxInRow).map((participant) => (
+        <ParticipantChip key={participant.path} participant={participant} as={as}>
+          <Mode of={participant} />
         </ParticipantChip>
       ))}
       {rest > 0 && <span class="muted">and {rest} more</span>}
@@ -80,7 +80,7 @@ export function LockRow({ item }: { readonly item: LockItem }): JSX.Element {
         holders.length === 0 && <span class="muted">free</span>
       )}
       {holders.slice(0, maxInRow).map((holder) => (
-        <Holder key={holder.path} party={holder} lock={item} />
+        <Holder key={holder.path} participant={holder} lock={item} />
       ))}
       {otherHolders > 0 && <span class="muted">and {otherHolders} more</span>}
       <Waiters of={waiting} more={more - omittedHolders} />
@@ -95,7 +95,7 @@ export function LeaderRow({ item }: { readonly item: LeaderItem }): JSX.Element 
       {leader === undefined ? (
         <span class="trouble">no leader</span>
       ) : (
-        <ParticipantChip party={leader} as="holds">
+        <ParticipantChip participant={leader} as="holds">
           <Age since={holdsSince(leader)} />
         </ParticipantChip>
       )}
@@ -105,25 +105,31 @@ export function LeaderRow({ item }: { readonly item: LeaderItem }): JSX.Element 
   );
 }
 
-function Holder({ party, lock }: { readonly party: LockParticipant; readonly lock: LockItem }): JSX.Element {
+function Holder({
+  participant,
+  lock,
+}: {
+  readonly participant: LockParticipant;
+  readonly lock: LockItem;
+}): JSX.Element {
   return (
     <span class="holder">
-      <ParticipantChip party={party} as="holds">
-        <Mode of={party} />
-        <Age since={holdsSince(party)} />
+      <ParticipantChip participant={participant} as="holds">
+        <Mode of={participant} />
+        <Age since={holdsSince(participant)} />
       </ParticipantChip>
-      {party.asked === true && <span class="muted">release requested</span>}
-      {party.asked !== true && lock.type === "mutex" && (
+      {participant.asked === true && <span class="muted">release requested</span>}
+      {participant.asked !== true && lock.type === "mutex" && (
         <ChangeButton
-          title={`Ask ${party.id} to release the lock?`}
-          text={`This sends ${party.id} a revocation request for ${lock.path}. The holder decides when to release the lock, which then goes to the next waiter.`}
+          title={`Ask ${participant.id} to release the lock?`}
+          text={`This sends ${participant.id} a revocation request for ${lock.path}. The holder decides when to release the lock, which then goes to the next waiter.`}
           verb="Send request"
           change={{
             do: "ask-to-hand-over",
-            path: party.path,
-            shown: { session: party.session, sinceMs: party.sinceMs },
+            path: participant.path,
+            shown: { session: participant.session, sinceMs: participant.sinceMs },
           }}
-          outcome={`Asked ${party.id} to release ${lock.path}.`}
+          outcome={`Asked ${participant.id} to release ${lock.path}.`}
         >
           Request release…
         </ChangeButton>
@@ -161,7 +167,7 @@ function InstanceRow({ instance, service }: { readonly instance: Instance; reado
       };
   return (
     <li>
-      <ParticipantChip party={{ ...instance, id: address }} as={enabled ? "holds" : "off"}>
+      <ParticipantChip participant={{ ...instance, id: address }} as={enabled ? "holds" : "off"}>
         <Age since={sinceMs} />
       </ParticipantChip>
       <span>{enabled ? "enabled" : "drained"}</span>

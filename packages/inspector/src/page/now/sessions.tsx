@@ -9,7 +9,7 @@ import { inspector, kinds, presentOf } from "../state.ts";
 /** A session's role in one item. */
 interface SessionRole {
   readonly item: Item;
-  readonly party: Participant;
+  readonly participant: Participant;
   readonly as: "holds" | "waits";
 }
 
@@ -36,25 +36,27 @@ export function Sessions(): JSX.Element | null {
 /** Depends on every item, so it is rendered only while the section is open. */
 function SessionList(): JSX.Element {
   const roles = kinds.flatMap((kind) => presentOf(kind).value.flatMap(rolesOf));
-  const bySession = Map.groupBy(roles, ({ party }) => party.session);
-  const all = [...bySession.values()].sort(([a], [b]) => inOrder(a?.party.id ?? "", b?.party.id ?? ""));
-  return <Fold all={all} row={(own) => <SessionRow key={own[0]?.party.session} roles={own} />} />;
+  const bySession = Map.groupBy(roles, ({ participant }) => participant.session);
+  const all = [...bySession.values()].sort(([a], [b]) => inOrder(a?.participant.id ?? "", b?.participant.id ?? ""));
+  return <Fold all={all} row={(own) => <SessionRow key={own[0]?.participant.session} roles={own} />} />;
 }
 
 function SessionRow({ roles }: { readonly roles: readonly SessionRole[] }): JSX.Element {
-  const names = new Set(roles.map(({ party }) => party.id));
-  const [host] = roles.flatMap(({ party }) => party.host ?? []);
+  const names = new Set(roles.map(({ participant }) => participant.id));
+  const [host] = roles.flatMap(({ participant }) => participant.host ?? []);
   return (
     <li>
       <h3>
         {[...names].slice(0, 3).map((name) => (
           <Name key={name} of={name} />
         ))}
-        <span class="muted">{[host, roles[0]?.party.session].filter((part) => part !== undefined).join(", ")}</span>
+        <span class="muted">
+          {[host, roles[0]?.participant.session].filter((part) => part !== undefined).join(", ")}
+        </span>
       </h3>
       <div class="picture">
-        {roles.slice(0, maxInRow).map(({ item, party, as }) => (
-          <a key={party.path} class={`party ${as}`} href={linkTo("tree", party.path)}>
+        {roles.slice(0, maxInRow).map(({ item, participant, as }) => (
+          <a key={participant.path} class={`participant ${as}`} href={linkTo("tree", participant.path)}>
             <span class="name">{item.path}</span>
           </a>
         ))}
@@ -65,12 +67,12 @@ function SessionRow({ roles }: { readonly roles: readonly SessionRole[] }): JSX.
 }
 
 function rolesOf(item: Item): readonly SessionRole[] {
-  const [holding, waiting] = participantsOf(item).map((parties) =>
-    parties.filter(({ unreadable }) => unreadable !== true),
+  const [holding, waiting] = participantsOf(item).map((participants) =>
+    participants.filter(({ unreadable }) => unreadable !== true),
   );
   return [
-    ...(holding ?? []).map((party) => ({ item, party, as: "holds" }) as const),
-    ...(waiting ?? []).map((party) => ({ item, party, as: "waits" }) as const),
+    ...(holding ?? []).map((participant) => ({ item, participant, as: "holds" }) as const),
+    ...(waiting ?? []).map((participant) => ({ item, participant, as: "waits" }) as const),
   ];
 }
 

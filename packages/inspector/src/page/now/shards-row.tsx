@@ -39,7 +39,7 @@ interface OwnerProps {
 function Owner({ member, shards, isLarge }: OwnerProps): JSX.Element {
   return (
     <li>
-      <ParticipantChip party={member} as={shards.length === 0 ? "waits" : "holds"}>
+      <ParticipantChip participant={member} as={shards.length === 0 ? "waits" : "holds"}>
         <span class="age">{counted(shards.length, "shard")}</span>
       </ParticipantChip>
       <Shards of={shards} isLarge={isLarge} />

@@ -67,7 +67,7 @@ function Names({ label, of, more = 0 }: NamesProps): JSX.Element {
     <span class="line wide">
       <span class="muted">{label}</span>
       {of.slice(0, maxInRow).map((name, index) => (
-        <span key={index} class="party off">
+        <span key={index} class="participant off">
           <Name of={name} />
         </span>
       ))}
@@ -100,7 +100,7 @@ export function WorkerIdsRow({ item }: { readonly item: WorkerIdsItem }): JSX.El
   const row = (holder: WorkerIdsItem["holders"][number]): JSX.Element => (
     <li key={holder.path}>
       <strong>id {holder.workerId}</strong>
-      <ParticipantChip party={holder} as="holds">
+      <ParticipantChip participant={holder} as="holds">
         <Age since={holder.sinceMs} />
       </ParticipantChip>
     </li>

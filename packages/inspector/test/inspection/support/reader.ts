@@ -5,7 +5,7 @@ import type { HoldRecord, Item, ItemKind, Update } from "../../../src/view.ts";
 export class Reader implements AsyncDisposable {
   readonly updates: Update[] = [];
   readonly #items = new Map<string, Item>();
-  readonly #tenures = new Map<number, HoldRecord>();
+  readonly #holds = new Map<number, HoldRecord>();
   readonly #stop = new AbortController();
   /** Rejects if the updates fail. */
   readonly ended: Promise<void>;
@@ -15,8 +15,8 @@ export class Reader implements AsyncDisposable {
     this.ended.catch(() => {});
   }
 
-  get tenures(): readonly HoldRecord[] {
-    return [...this.#tenures.values()].sort((a, b) => a.id - b.id);
+  get holds(): readonly HoldRecord[] {
+    return [...this.#holds.values()].sort((a, b) => a.id - b.id);
   }
 
   get last(): Update | undefined {
@@ -37,11 +37,11 @@ export class Reader implements AsyncDisposable {
       this.updates.push(update);
       if (update.anew === true) {
         this.#items.clear();
-        this.#tenures.clear();
+        this.#holds.clear();
       }
       for (const item of update.put) this.#items.set(`${item.kind} ${item.path}`, item);
       for (const { kind, path } of update.gone) this.#items.delete(`${kind} ${path}`);
-      for (const tenure of update.tenures) this.#tenures.set(tenure.id, tenure);
+      for (const hold of update.tenures) this.#holds.set(hold.id, hold);
     }
   }
 }

@@ -77,18 +77,18 @@ function stateOf({ holder, dueMs }: ListedItem<Uint8Array>): string {
   return dueMs === undefined || dueMs <= now ? "ready" : `in ${formatDuration(dueMs - now)}`;
 }
 
-function seenJson({ id, jobId, key, priority, attempts, data }: SeenItem<Uint8Array>): object {
+function itemToJson({ id, jobId, key, priority, attempts, data }: SeenItem<Uint8Array>): object {
   return { id, jobId, key, priority, attempts, ...jsonData(data) };
 }
 
 function failedJson(item: FailedItem<Uint8Array>): object {
-  return { ...seenJson(item), reason: item.reason };
+  return { ...itemToJson(item), reason: item.reason };
 }
 
 function listedJson(item: ListedItem<Uint8Array>): object {
   const { dueMs, holder } = item;
   return {
-    ...seenJson(item),
+    ...itemToJson(item),
     ...(dueMs === undefined ? {} : { due: isoTime(dueMs) }),
     holder:
       holder === undefined ? null : { id: holder.id, session: hex(holder.sessionId), since: isoTime(holder.since) },
