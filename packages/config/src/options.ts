@@ -6,13 +6,14 @@ import {
   checkSnapshotOptions,
   defineCallOptions,
   defineOptions,
+  historyPathOf,
   type OptionNames,
   validatePath,
 } from "@quorate/core/internal";
 import { type CallOptions } from "@quorate/core/recipe";
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { type CodecName } from "./codecs.ts";
-import { historyPathOf, maxKept } from "./history/records.ts";
+import { maxKept } from "./history/records.ts";
 
 /**
  * The options that `ConfigWatcher.open()` and `ConfigTree.open()` share. `signal` and `timeoutMs` apply only to the

@@ -81,6 +81,7 @@ export { backOff, retryIdempotent, transientRetryDelayMs } from "./recipe/retry.
 export { RunTimeout, resolveRunTimeoutMs, settledSignal } from "./recipe/run-timeout.ts";
 export { ServerClock } from "./recipe/server-clock.ts";
 export { confirmSession, readOnOneConnection, seenZxid, znodeExists } from "./recipe/session-reads.ts";
+export { historyName, historyPathOf, isRevokedHolder, revokedHolderPrefix } from "./recipe/shared-layouts.ts";
 export {
   checkSnapshotOptions,
   type Snapshot,

@@ -3,8 +3,7 @@
 // no owner to delete it, whereas this copy disappears with the directory, and the next revocation overwrites it.
 
 import type { Znode } from "@quorate/core";
-
-const prefix = "__REVOKED__ ";
+import { isRevokedHolder, revokedHolderPrefix } from "@quorate/core/internal";
 
 /** Longer data is not an id, and could exceed the size limit of a request. */
 const maxCopiedBytes = 4096;
@@ -14,7 +13,7 @@ const maxCopiedBytes = 4096;
  * lock's znode has data of the application.
  */
 export function encodeRevokedHolder(holder: Znode, lockData: Uint8Array | null): Uint8Array | undefined {
-  const isFree = lockData === null || lockData.length === 0 || startsWith(lockData, prefix);
+  const isFree = lockData === null || lockData.length === 0 || isRevokedHolder(lockData);
   const { data, stat } = holder;
   if (!isFree || data === null || data.length === 0 || data.length > maxCopiedBytes) return undefined;
   return Buffer.concat([Buffer.from(headerOf(stat.czxid)), data]);
@@ -27,7 +26,7 @@ export function decodeRevokedHolder(lockData: Uint8Array | null, czxid: bigint):
 }
 
 function headerOf(czxid: bigint): string {
-  return `${prefix}${czxid} `;
+  return `${revokedHolderPrefix}${czxid} `;
 }
 
 function startsWith(data: Uint8Array, text: string): boolean {

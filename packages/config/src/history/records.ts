@@ -1,4 +1,4 @@
-import { joinPath, nodeName, parentPath, parseJson } from "@quorate/core/internal";
+import { parseJson } from "@quorate/core/internal";
 
 /** One version in the history's index, as stored in the head's JSON. */
 export interface HistoryRecord {
@@ -78,14 +78,6 @@ export function nextEntry(records: readonly HistoryRecord[], taken: readonly str
   const names = [...records.map(({ entry }) => entry), ...taken];
   const newest = names.reduce((highest, name) => Math.max(highest, entryNumber(name)), 0);
   return (offset) => entryName(newest + 1 + offset);
-}
-
-/** The name of the directory that holds the histories of its sibling znodes. It is not part of a configuration. */
-export const historyName = ".history";
-
-/** `/config/app` keeps its history in `/config/.history/app`. */
-export function historyPathOf(path: string): string {
-  return joinPath(joinPath(parentPath(path), historyName), nodeName(path));
 }
 
 /** Uses ten digits, so that names sort like numbers. */

@@ -1,7 +1,7 @@
 import { type Client, type Znode } from "@quorate/core";
-import { callOptionNames, checkClient, isStoredIn, joinPath } from "@quorate/core/internal";
+import { callOptionNames, checkClient, historyPathOf, isStoredIn, joinPath } from "@quorate/core/internal";
 import { type CallOptions, ignoreNoNode, withDeadline } from "@quorate/core/recipe";
-import { historyPathOf, recordsIn } from "./records.ts";
+import { recordsIn } from "./records.ts";
 import { setAtVersion } from "./version-gap.ts";
 
 /**

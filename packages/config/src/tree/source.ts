@@ -5,6 +5,7 @@ import {
   DecodedSize,
   type DecodeResult,
   Format,
+  historyName,
   isWithin,
   LimitError,
   nodeName,
@@ -13,7 +14,6 @@ import {
   slotBytes,
   type ValueIssue,
 } from "@quorate/core/internal";
-import { historyName } from "../history/records.ts";
 import type { SnapshotNode } from "../live/snapshot.ts";
 import { type ConfigState, type Origin, wasRead } from "../live/state.ts";
 import { copyOf, dateOf } from "../values.ts";

@@ -1,6 +1,6 @@
 import { gunzipSync } from "node:zlib";
 import type { CachedNode } from "@quorate/core";
-import { nodeName } from "@quorate/core/internal";
+import { isRevokedHolder, nodeName } from "@quorate/core/internal";
 import { barrierMarker } from "./layouts/barrier.ts";
 import { cachedDeadLetterData } from "./layouts/dead-letters.ts";
 import { shortenedEntry } from "./layouts/service.ts";
@@ -26,7 +26,7 @@ export function cachedData({ path, data, stat }: CachedNode): Uint8Array | null 
   if (isProclamation(data)) return data.slice(0, maxProclamationBytes);
   if (nodeName(path) === "state" && has(data, "settledUntil")) return data;
   if (nodeName(path) === "control" && has(data, '{"pauses":')) return data;
-  if (has(data.subarray(0, 12), "__REVOKED__ ")) return data.length <= 2 * maxIdBytes ? data : null;
+  if (isRevokedHolder(data)) return data.length <= 2 * maxIdBytes ? data : null;
   if (stat.ephemeralOwner === 0n && isSyncData(path, data)) return new Uint8Array(data);
   if (nodeName(path) === "members" && has(data, '{"count":')) return data;
   const text = unpacked(data);

@@ -1,5 +1,5 @@
 import type { Client, Stat, Znode } from "@quorate/core";
-import { joinPath, nodeName, parentPath, validatePath } from "@quorate/core/internal";
+import { historyName, historyPathOf, joinPath, nodeName, parentPath, validatePath } from "@quorate/core/internal";
 import { ignoreNoNode } from "@quorate/core/recipe";
 import { CommandError, ExitStatus } from "./exit-status.ts";
 import { dataOf, type ExportedNode, type ExportedTree } from "./export-format.ts";
@@ -58,7 +58,7 @@ export async function planImport(client: Client, tree: ExportedTree, options: Pl
     throw conflict(`cannot create ${safeLine(path)}, because its parent is ephemeral`);
   }
   await inBatches(updates, async (step) => {
-    const head = joinPath(joinPath(parentPath(step.path), ".history"), nodeName(step.path));
+    const head = historyPathOf(step.path);
     step.hasHistory = byPath.has(head) || (await client.exists(head, { signal })) !== undefined;
   });
   return steps;
@@ -96,7 +96,7 @@ export function listPaths(steps: readonly { readonly path: string }[]): string {
 }
 
 export function isHistory(path: string): boolean {
-  return path !== "/" && nodeName(parentPath(path)) === ".history";
+  return path !== "/" && nodeName(parentPath(path)) === historyName;
 }
 
 export function configOf(head: string): string {

@@ -1,5 +1,5 @@
 import type { Client } from "@quorate/core";
-import { catchNoAuth, joinPath, nodeName, parentPath } from "@quorate/core/internal";
+import { catchNoAuth, historyPathOf } from "@quorate/core/internal";
 import type { CallOptions } from "@quorate/core/recipe";
 import type { Item } from "@quorate/inspector/parts";
 import { CommandError, ExitStatus } from "./exit-status.ts";
@@ -61,7 +61,7 @@ async function recipesAt(
   const stat = await client.exists(path, options);
   if (stat === undefined || (stat.numChildren === 0 && stat.dataLength === 0)) return [];
   if (stat.dataLength > 0 && path !== "/") {
-    const history = joinPath(joinPath(parentPath(path), ".history"), nodeName(path));
+    const history = historyPathOf(path);
     if ((await client.exists(history, options)) !== undefined) return [{ kind: "config", path }];
   }
   // A scan would list all items of a long queue.

@@ -1,6 +1,6 @@
 import { ConfigWatcher, codecNamed, type ExpectedVersion, MissingPackageError } from "@quorate/config";
 import type { Client } from "@quorate/core";
-import { invalidArgument, joinPath, nodeName, parentPath } from "@quorate/core/internal";
+import { historyPathOf, invalidArgument, joinPath } from "@quorate/core/internal";
 import { type CallOptions, withDeadline } from "@quorate/core/recipe";
 import type { ConfigValidation, ConfigVersion } from "../../view.ts";
 import { configFormats, formatOfName, formatsOfText, storedFormats } from "../formats/detect-format.ts";
@@ -114,7 +114,7 @@ function withConfig<T>(
   use: (config: ConfigWatcher<string>, inner: CallOptions) => Promise<T>,
 ): Promise<T> {
   return withDeadline(options, { op, path }, async (inner) => {
-    const head = joinPath(joinPath(parentPath(path), ".history"), nodeName(path));
+    const head = historyPathOf(path);
     const entries = tree.children(head).map((name) => tree.get(joinPath(head, name))?.stat.dataLength ?? 0);
     if (entries.reduce((sum, length) => sum + length, 0) > maxBytes) {
       throw new ChangeRefusedError(`the history of ${path} is larger than ${maxBytes} bytes`, { op, path });

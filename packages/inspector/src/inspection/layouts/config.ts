@@ -1,10 +1,7 @@
 import type { CachedNode } from "@quorate/core";
-import { joinPath, nodeName, parentPath } from "@quorate/core/internal";
+import { historyName, historyPathOf, isRevokedHolder, joinPath, nodeName, parentPath } from "@quorate/core/internal";
 import type { ConfigItem } from "../../view.ts";
 import type { Layout, ZnodeTree } from "./layout.ts";
-
-const history = ".history";
-const revokedPrefix = Buffer.from("__REVOKED__ ");
 
 /**
  * Configurations: znodes with a `ConfigWatcher` history, and znodes with data at or below a znode named `config`, where
@@ -16,15 +13,15 @@ export const configLayout: Layout<ConfigItem> = {
   itemPathsOf(znode) {
     const { path } = znode;
     const directory = parentPath(path);
-    if (nodeName(directory) === history) return [joinPath(parentPath(directory), nodeName(path))];
+    if (nodeName(directory) === historyName) return [joinPath(parentPath(directory), nodeName(path))];
     const above = parentPath(directory);
-    if (nodeName(above) === history) return [joinPath(parentPath(above), nodeName(directory))];
+    if (nodeName(above) === historyName) return [joinPath(parentPath(above), nodeName(directory))];
     return isBelowConfig(znode) ? [path] : [];
   },
 
   itemAt(path, tree) {
     const znode = tree.get(path);
-    const headPath = joinPath(joinPath(parentPath(path), history), nodeName(path));
+    const headPath = historyPathOf(path);
     const head = tree.get(headPath);
     if (znode === undefined || (head === undefined && (!isBelowConfig(znode) || isKafkas(path, tree))))
       return undefined;
@@ -44,11 +41,6 @@ export const configLayout: Layout<ConfigItem> = {
     };
   },
 };
-
-/** After a revocation request, a lock's own znode has data: the id of the holder. */
-function isRevokedHolder(data: Uint8Array | null): boolean {
-  return data !== null && revokedPrefix.equals(data.subarray(0, revokedPrefix.length));
-}
 
 function isBelowConfig({ path, data, stat }: CachedNode): boolean {
   if (isRevokedHolder(data)) return false;
