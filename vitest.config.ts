@@ -5,7 +5,7 @@ import { isNativeExpected } from "./test/support/by-driver/expected.ts";
 import { durationReporter } from "./test/support/duration-reporter.ts";
 import { homeOfRelease, type Release } from "./test/support/releases.ts";
 import { SlowFirstSequencer } from "./test/support/sequencer.ts";
-import { selectTiers } from "./test/support/tiers.ts";
+import { selectTiers, type TieredProject } from "./test/support/tiers.ts";
 
 /** Tests run from the sources: the packages' `@quorate/source` export condition points there. */
 const conditions = ["@quorate/source", "node", "import", "default"];
@@ -21,13 +21,10 @@ const cacheForWorkers: Plugin = {
 };
 const shared = {
   plugins: [cacheForWorkers],
-  resolve: { conditions },
   ssr: { resolve: { conditions } },
   // Global setups run in this environment. Without the conditions they would import the last build.
   environments: { __vitest__: { resolve: { conditions } } },
 };
-/** Test files share processes and loaded modules, because loading them for each file takes longer than most tests. */
-const together = { isolate: false };
 
 // The projects run in three groups, one after another. Each worker loads and compiles the sources again, so a group has
 // only as many workers as keep the cores busy. The first group has the projects that compute most of the time.
@@ -37,73 +34,29 @@ const waiting = { sequence: { groupOrder: 1 }, maxWorkers: availableParallelism(
 /** For projects whose files start their own ensembles. A server without CPU time misses its heartbeats. */
 const ownEnsembles = { ...waiting, sequence: { groupOrder: 2 } };
 
-/** The default poll timeout of one second is too short on a busy machine. This one only catches hangs. */
-function withPatientPolling(project: TestProjectInlineConfiguration): TestProjectInlineConfiguration {
-  return { ...project, test: { ...project.test, expect: { poll: { timeout: 45_000 } } } };
+/** A row of the table of projects. Its other keys are vitest's options, and override `defaults`. */
+interface Project extends TieredProject {
+  /** False leaves the project out, because this machine lacks its servers or driver. Default true. */
+  readonly isAvailable?: boolean;
+  /** A module that replaces `@quorate/core`. */
+  readonly core?: string;
 }
 
-function withQuietLogger(project: TestProjectInlineConfiguration): TestProjectInlineConfiguration {
-  const setupFiles = ["test/support/quiet-logger.ts", project.test?.setupFiles ?? []].flat();
-  return { ...project, test: { ...project.test, setupFiles } };
-}
-
-/**
- * Runs suites with the native driver. Tests that need a missing capability are skipped. The driver has no TLS or SASL.
- */
-const byNative: TestProjectInlineConfiguration = {
-  ...shared,
-  resolve: {
-    conditions,
-    alias: [
-      {
-        find: /^@quorate\/core$/,
-        replacement: join(import.meta.dirname, "test/support/by-driver/core-by-native.ts"),
-      },
-    ],
-  },
-  test: {
-    ...together,
-    ...ownEnsembles,
-    name: "native",
-    include: [
-      // Every driver feature, and each recipe once.
-      "test/integration/{auth,caches,chroot,errors,limits,operations,session,transactions,watches}*.test.ts",
-      "test/integration/{config,leader,liveness,lock,registry-register,sync-barrier,sync-counter,sync-value}.test.ts",
-      "test/faults/{close,connect,dns,expiry,failover,replies,session-deadline}.test.ts",
-      "test/native/**/*.test.ts",
-    ],
-    globalSetup: ["test/support/shared-ensemble.ts"],
-    runner: "./test/support/by-driver/capability-runner.ts",
-    provide: { driver: "native" },
-    testTimeout: 300_000,
-    hookTimeout: 120_000,
-  },
+const defaults = {
+  // Test files share processes and loaded modules, because loading them for each file takes longer than most tests.
+  isolate: false,
+  // All timeouts are in real time, and only catch hangs: they are long enough for a busy machine.
+  testTimeout: 180_000,
+  hookTimeout: 120_000,
+  expect: { poll: { timeout: 45_000 } },
 };
 
-/**
- * Runs integration suites on another ZooKeeper release, as local processes. Returns no project if that release is not
- * installed.
- */
-function onRelease(release: Release, include: readonly string[]): readonly TestProjectInlineConfiguration[] {
-  const home = homeOfRelease(release);
-  if (home === undefined) return [];
-  return [
-    {
-      ...shared,
-      test: {
-        ...together,
-        ...waiting,
-        name: `zookeeper-${release}`,
-        include: [...include],
-        env: { QUORATE_ENSEMBLE: "process", ZOOKEEPER_HOME: home },
-        runner: "./test/support/by-driver/capability-runner.ts",
-        globalSetup: ["test/support/shared-ensemble.ts"],
-        testTimeout: 180_000,
-        hookTimeout: 120_000,
-      },
-    },
-  ];
-}
+const sharedEnsemble = "test/support/shared-ensemble.ts";
+const sharedEmbedded = "test/support/shared-embedded.ts";
+const build = "test/command/support/build.ts";
+const downloads = "test/runtimes/support/downloads.ts";
+/** Skips the tests that need a capability that the driver or the servers lack. */
+const capabilityRunner = "./test/support/by-driver/capability-runner.ts";
 
 /** The fault tests of clients and recipes, which run on simulated servers. */
 const inVirtualTime = [
@@ -115,251 +68,262 @@ const inVirtualTime = [
 
 const sharedMembers = ["zk1:2181", "zk2:2181", "zk3:2181"];
 
-function simulated(name: string, release?: string): TestProjectInlineConfiguration {
+function simulated(release?: string): Partial<Project> {
   return {
-    ...shared,
-    test: {
-      ...together,
-      name,
-      include: inVirtualTime,
-      setupFiles: ["test/support/simulated/enter.ts"],
-      runner: "./test/support/by-driver/capability-runner.ts",
-      provide: {
-        servers: "simulated",
-        zookeeper: { connectString: sharedMembers.join(), members: sharedMembers },
-        ...(release !== undefined && { release }),
-      },
-      // These timeouts are in real time, and only catch hangs.
-      testTimeout: 240_000,
-      hookTimeout: 60_000,
+    setupFiles: ["test/support/simulated/enter.ts"],
+    runner: capabilityRunner,
+    provide: {
+      servers: "simulated",
+      zookeeper: { connectString: sharedMembers.join(), members: sharedMembers },
+      ...(release !== undefined && { release }),
     },
+    testTimeout: 240_000,
+    hookTimeout: 60_000,
   };
 }
 
 /** Every recipe with a fault at every request, on the embedded server in virtual time. */
-function sweep(name: string, include: string, env: Record<string, string> = {}): TestProjectInlineConfiguration {
-  // The timeout is in real time, and only catches hangs.
-  return { ...shared, test: { ...together, name, include: [include], env, testTimeout: 300_000 } };
+function sweep(env: Record<string, string>): Partial<Project> {
+  return { env, testTimeout: 300_000, hookTimeout: 10_000 };
 }
 
-/** Each project has a tier in test/support/tiers.ts. */
-const projects: readonly TestProjectInlineConfiguration[] = [
+/** Runs the suites on another ZooKeeper release, as local processes, if that release is installed. */
+function onRelease(release: Release): Partial<Project> {
+  const home = homeOfRelease(release);
+  if (home === undefined) return { isAvailable: false };
+  const env = { QUORATE_ENSEMBLE: "process", ZOOKEEPER_HOME: home };
+  return { ...waiting, env, runner: capabilityRunner, globalSetup: [sharedEnsemble] };
+}
+
+const projects: readonly Project[] = [
   {
-    ...shared,
-    test: {
-      ...together,
-      name: "unit",
-      include: [
-        "packages/*/test/**/*.test.ts",
-        "test/{docs,tooling}/*.test.ts",
-        "test/chaos/*/**/*.test.ts",
-        "examples/*/test/**/*.embedded.test.ts",
-      ],
-      // Generous enough for a busy machine; it only catches hangs.
-      testTimeout: 180_000,
-      hookTimeout: 60_000,
-    },
+    name: "unit",
+    tier: "quick",
+    include: [
+      "packages/*/test/**/*.test.ts",
+      "test/{docs,tooling}/*.test.ts",
+      "test/chaos/*/**/*.test.ts",
+      "examples/*/test/**/*.embedded.test.ts",
+    ],
+    deferred: [
+      // Slow.
+      "examples/box-office/test/box-office.embedded.test.ts",
+      "packages/config/test/limits/bad-writes.test.ts",
+      "packages/testing/test/embedded/vitest-fixture.test.ts",
+      // Needs pino, winston, Fastify and NestJS.
+      "test/docs/loggers.test.ts",
+      // Needs promtool.
+      "packages/otel/test/alerts.test.ts",
+      // Need openssl and git.
+      "packages/quorate/test/cli/text.test.ts",
+      "test/docs/documents.test.ts",
+      "test/tooling/summary.test.ts",
+    ],
+    hookTimeout: 60_000,
   },
+  // Thousands of runs in virtual time: no servers.
   {
-    ...shared,
-    test: {
-      ...together,
-      // Thousands of runs in virtual time: no servers.
-      name: "simulation",
-      include: ["test/simulation/**/*.test.ts"],
-      // Only catches hangs: the slowest test takes a tenth of this on a busy machine.
-      testTimeout: 900_000,
-    },
+    name: "simulation",
+    tier: "extended",
+    include: ["test/simulation/**/*.test.ts"],
+    // The slowest test takes a tenth of this on a busy machine.
+    testTimeout: 900_000,
+    hookTimeout: 10_000,
   },
-  sweep("sweep", "test/sweep/sweep.test.ts"),
-  sweep("sweep-quick", "test/sweep/*.test.ts", { SWEEP: "quick" }),
-  simulated("simulated"),
+  { name: "sweep", tier: "cluster", include: ["test/sweep/sweep.test.ts"], ...sweep({}) },
+  { name: "sweep-quick", tier: "quick", include: ["test/sweep/*.test.ts"], ...sweep({ SWEEP: "quick" }) },
+  { name: "simulated", tier: "quick", include: inVirtualTime, ...simulated() },
   // These servers have only one-shot watches.
-  simulated("simulated-3.5", "3.5.10"),
+  { name: "simulated-3.5", tier: "extended", include: inVirtualTime, ...simulated("3.5.10") },
   {
-    ...shared,
-    test: {
-      ...together,
-      ...waiting,
-      name: "integration",
-      include: ["test/{integration,examples,permissions}/**/*.test.ts"],
-      exclude: inVirtualTime,
-      globalSetup: ["test/support/shared-ensemble.ts"],
-      // One example loads a database, which takes a minute on a busy machine.
-      testTimeout: 240_000,
-      hookTimeout: 120_000,
-    },
-  },
-  ...onRelease("3.9", [
-    "test/integration/{auth,errors,limits,operations,operations-extended,sasl,session,tls,transactions,watches-*}.test.ts",
-    "test/integration/{config,leader,liveness,lock,lock-reaping,registry-register,sync-queue}.test.ts",
-    "test/permissions/**/*.test.ts",
-  ]),
-  ...onRelease("3.4", ["test/integration/{config,leader,liveness,lock,operations,registry-register}.test.ts"]),
-  ...(isNativeExpected ? [byNative] : []),
-  {
-    ...shared,
-    test: {
-      ...together,
-      name: "embedded",
-      include: [
-        "test/integration/{config,leader,liveness,lock,registry-availability,registry-discover,registry-register,sync-queue}.test.ts",
-        "test/integration/lock-{hand-offs,multi,mutex-options,read-write,semaphore}.test.ts",
-        "test/{embedded,permissions,released}/**/*.test.ts",
-      ],
-      globalSetup: ["test/support/shared-embedded.ts"],
-      testTimeout: 180_000,
-      hookTimeout: 120_000,
-    },
+    name: "integration",
+    tier: "cluster",
+    include: ["test/{integration,examples,permissions}/**/*.test.ts"],
+    exclude: inVirtualTime,
+    // Needs docker-compose.
+    deferred: ["test/examples/compose-services.test.ts"],
+    ...waiting,
+    globalSetup: [sharedEnsemble],
+    // One example loads a database, which takes a minute on a busy machine.
+    testTimeout: 240_000,
   },
   {
-    ...shared,
-    test: {
-      ...together,
-      // Servers up to 3.8.3 respond differently to missing permissions. Patched builds, such as Debian's, also withhold
-      // watch events.
-      name: "embedded-3.8",
-      include: ["test/permissions/**/*.test.ts"],
-      env: { EMBEDDED_VERSION: "3.8.0+CVE-2024-23944" },
-      globalSetup: ["test/support/shared-embedded.ts"],
-      testTimeout: 180_000,
-      hookTimeout: 120_000,
-    },
+    name: "zookeeper-3.9",
+    tier: "extended",
+    include: [
+      "test/integration/{auth,errors,limits,operations,operations-extended,sasl,session,tls,transactions,watches-*}.test.ts",
+      "test/integration/{config,leader,liveness,lock,lock-reaping,registry-register,sync-queue}.test.ts",
+      "test/permissions/**/*.test.ts",
+    ],
+    ...onRelease("3.9"),
   },
   {
-    ...shared,
-    test: {
-      ...together,
-      // The recipes on the embedded server's model of ClickHouse Keeper.
-      ...waiting,
-      name: "embedded-keeper",
-      include: [
-        "test/integration/{config,leader,liveness,lock,registry-discover,registry-register,schedule,shards,sync-queue}.test.ts",
-        "test/integration/{lock-multi,lock-read-write,lock-semaphore,sync-barrier,sync-counter,sync-ids,sync-value}.test.ts",
-      ],
-      env: { EMBEDDED_KEEPER: "true" },
-      runner: "./test/support/by-driver/capability-runner.ts",
-      globalSetup: ["test/support/shared-embedded.ts"],
-      testTimeout: 180_000,
-      hookTimeout: 120_000,
-    },
+    name: "zookeeper-3.4",
+    tier: "extended",
+    include: ["test/integration/{config,leader,liveness,lock,operations,registry-register}.test.ts"],
+    ...onRelease("3.4"),
+  },
+  // The native driver has no TLS or SASL.
+  {
+    name: "native",
+    tier: "extended",
+    include: [
+      // Every driver feature, and each recipe once.
+      "test/integration/{auth,caches,chroot,errors,limits,operations,session,transactions,watches}*.test.ts",
+      "test/integration/{config,leader,liveness,lock,registry-register,sync-barrier,sync-counter,sync-value}.test.ts",
+      "test/faults/{close,connect,dns,expiry,failover,replies,session-deadline}.test.ts",
+      "test/native/**/*.test.ts",
+    ],
+    isAvailable: isNativeExpected,
+    ...ownEnsembles,
+    core: "test/support/by-driver/core-by-native.ts",
+    provide: { driver: "native" },
+    runner: capabilityRunner,
+    globalSetup: [sharedEnsemble],
+    testTimeout: 300_000,
   },
   {
-    ...shared,
-    test: {
-      ...together,
-      ...waiting,
-      name: "command",
-      include: ["test/command/**/*.test.ts"],
-      globalSetup: ["test/command/support/build.ts", "test/support/shared-ensemble.ts"],
-      // A test starts up to ten processes, each of which takes seconds on a busy machine.
-      testTimeout: 240_000,
-      hookTimeout: 120_000,
-    },
+    name: "embedded",
+    tier: "quick",
+    include: [
+      "test/integration/{config,leader,liveness,lock,registry-availability,registry-discover,registry-register,sync-queue}.test.ts",
+      "test/integration/lock-{hand-offs,multi,mutex-options,read-write,semaphore}.test.ts",
+      "test/{embedded,permissions,released}/**/*.test.ts",
+    ],
+    deferred: [
+      // Slow.
+      "test/embedded/lock-long-queues.test.ts",
+      "test/released/exports.test.ts",
+      // Needs undici and the inspector.
+      "test/embedded/cancellation/cancellation.test.ts",
+      // Needs NestJS.
+      "test/embedded/stops.test.ts",
+      // Need the native driver.
+      "test/embedded/{ephemeral-limit,lease-options,no-resumption}.test.ts",
+    ],
+    globalSetup: [sharedEmbedded],
+  },
+  // Servers up to 3.8.3 respond differently to missing permissions. Patched builds, such as Debian's, also withhold
+  // watch events.
+  {
+    name: "embedded-3.8",
+    tier: "extended",
+    include: ["test/permissions/**/*.test.ts"],
+    env: { EMBEDDED_VERSION: "3.8.0+CVE-2024-23944" },
+    globalSetup: [sharedEmbedded],
+  },
+  // The recipes on the embedded server's model of ClickHouse Keeper.
+  {
+    name: "embedded-keeper",
+    tier: "extended",
+    include: [
+      "test/integration/{config,leader,liveness,lock,registry-discover,registry-register,schedule,shards,sync-queue}.test.ts",
+      "test/integration/{lock-multi,lock-read-write,lock-semaphore,sync-barrier,sync-counter,sync-ids,sync-value}.test.ts",
+    ],
+    ...waiting,
+    env: { EMBEDDED_KEEPER: "true" },
+    runner: capabilityRunner,
+    globalSetup: [sharedEmbedded],
   },
   {
-    ...shared,
-    test: {
-      ...waiting,
-      name: "docs",
-      include: ["test/docs/running/*.test.ts"],
-      globalSetup: ["test/command/support/build.ts"],
-      testTimeout: 300_000,
-      hookTimeout: 60_000,
-    },
+    name: "command",
+    tier: "extended",
+    include: ["test/command/**/*.test.ts"],
+    ...waiting,
+    globalSetup: [build, sharedEnsemble],
+    // A test starts up to ten processes, each of which takes seconds on a busy machine.
+    testTimeout: 240_000,
   },
   {
-    ...shared,
-    test: {
-      ...together,
-      ...waiting,
-      name: "conformance",
-      include: ["test/conformance/**/*.test.ts"],
-      runner: "./test/support/by-driver/capability-runner.ts",
-      globalSetup: ["test/conformance/support/real-cluster.ts"],
-      testTimeout: 180_000,
-      hookTimeout: 120_000,
-    },
+    name: "docs",
+    tier: "extended",
+    include: ["test/docs/running/*.test.ts"],
+    ...waiting,
+    isolate: true,
+    globalSetup: [build],
+    testTimeout: 300_000,
+    hookTimeout: 60_000,
   },
   {
-    ...shared,
-    test: {
-      ...together,
-      ...waiting,
-      name: "interop",
-      include: ["test/interop/**/*.test.ts"],
-      globalSetup: ["test/support/shared-ensemble.ts", "test/interop/support/missing-peers.ts"],
-      testTimeout: 180_000,
-      hookTimeout: 120_000,
-    },
+    name: "conformance",
+    tier: "extended",
+    include: ["test/conformance/**/*.test.ts"],
+    ...waiting,
+    runner: capabilityRunner,
+    globalSetup: ["test/conformance/support/real-cluster.ts"],
   },
   {
-    ...shared,
-    test: {
-      ...together,
-      ...ownEnsembles,
-      name: "faults",
-      include: ["test/faults/**/*.test.ts", "examples/*/test/**/*.ensemble.test.ts"],
-      exclude: inVirtualTime,
-      globalSetup: ["test/support/class-sharing.ts"],
-      testTimeout: 300_000,
-      hookTimeout: 120_000,
-    },
+    name: "interop",
+    tier: "extended",
+    include: ["test/interop/**/*.test.ts"],
+    ...waiting,
+    globalSetup: [sharedEnsemble, "test/interop/support/missing-peers.ts"],
   },
   {
-    ...shared,
-    test: {
-      name: "packaging",
-      include: ["test/packaging/**/*.test.ts"],
-      globalSetup: ["test/packaging/tarballs.ts", "test/runtimes/support/downloads.ts"],
-      // These tests run npm, compilers and bundlers, which are slow on a busy machine.
-      testTimeout: 600_000,
-      hookTimeout: 600_000,
-    },
+    name: "faults",
+    tier: "cluster",
+    include: ["test/faults/**/*.test.ts", "examples/*/test/**/*.ensemble.test.ts"],
+    exclude: inVirtualTime,
+    // Need Java and other releases of ZooKeeper.
+    deferred: ["test/faults/{follow-ensemble,throttling,upgrade}.test.ts"],
+    ...ownEnsembles,
+    globalSetup: ["test/support/class-sharing.ts"],
+    testTimeout: 300_000,
   },
   {
-    ...shared,
-    test: {
-      name: "runtimes",
-      include: ["test/runtimes/**/*.test.ts"],
-      globalSetup: ["test/command/support/build.ts", "test/runtimes/support/downloads.ts"],
-      // Each test starts other runtimes, which is slow on a busy machine.
-      testTimeout: 300_000,
-      hookTimeout: 120_000,
-    },
+    name: "packaging",
+    tier: "extended",
+    include: ["test/packaging/**/*.test.ts"],
+    isolate: true,
+    globalSetup: ["test/packaging/tarballs.ts", downloads],
+    // These tests run npm, compilers and bundlers, which are slow on a busy machine.
+    testTimeout: 600_000,
+    hookTimeout: 600_000,
   },
   {
-    ...shared,
-    test: {
-      name: "nestjs",
-      include: ["test/nestjs/*.test.ts"],
-      globalSetup: ["test/command/support/build.ts"],
-      testTimeout: 300_000,
-      hookTimeout: 300_000,
-    },
+    name: "runtimes",
+    tier: "extended",
+    include: ["test/runtimes/**/*.test.ts"],
+    isolate: true,
+    globalSetup: [build, downloads],
+    // Each test starts other runtimes, which is slow on a busy machine.
+    testTimeout: 300_000,
   },
   {
-    ...shared,
-    test: {
-      ...ownEnsembles,
-      name: "processes",
-      include: ["test/processes/**/*.test.ts"],
-      globalSetup: ["test/command/support/build.ts"],
-      testTimeout: 300_000,
-      hookTimeout: 120_000,
-    },
+    name: "nestjs",
+    tier: "extended",
+    include: ["test/nestjs/*.test.ts"],
+    isolate: true,
+    globalSetup: [build],
+    testTimeout: 300_000,
+    hookTimeout: 300_000,
   },
   {
-    ...shared,
-    test: {
-      ...ownEnsembles,
-      name: "chaos",
-      include: ["test/chaos/*.test.ts"],
-      testTimeout: 900_000,
-      hookTimeout: 120_000,
-    },
+    name: "processes",
+    tier: "extended",
+    include: ["test/processes/**/*.test.ts"],
+    ...ownEnsembles,
+    isolate: true,
+    globalSetup: [build],
+    testTimeout: 300_000,
+  },
+  {
+    name: "chaos",
+    tier: "extended",
+    include: ["test/chaos/*.test.ts"],
+    ...ownEnsembles,
+    isolate: true,
+    testTimeout: 900_000,
   },
 ];
+
+function configure(project: Project): TestProjectInlineConfiguration[] {
+  const { tier: _tier, deferred: _deferred, isAvailable = true, core, setupFiles = [], ...options } = project;
+  if (!isAvailable) return [];
+  const alias = core === undefined ? [] : [{ find: /^@quorate\/core$/, replacement: join(import.meta.dirname, core) }];
+  const test = { ...defaults, ...options, setupFiles: ["test/support/quiet-logger.ts", setupFiles].flat() };
+  return [{ ...shared, resolve: { conditions, alias }, test }];
+}
 
 export default defineConfig(({ mode }) => ({
   test: {
@@ -369,6 +333,6 @@ export default defineConfig(({ mode }) => ({
     experimental: { fsModuleCache: true },
     reporters: process.env["CI"] ? ["default", "json", durationReporter] : ["default"],
     outputFile: { json: "test-results/vitest.json" },
-    projects: selectTiers(mode, projects.map(withPatientPolling).map(withQuietLogger)),
+    projects: selectTiers(mode, projects).flatMap(configure),
   },
 }));

@@ -48,10 +48,6 @@ test("every test file is in a project", () => {
   expect(expected.filter((path) => !included.has(resolve(path)))).toEqual([]);
 });
 
-test("selectTiers() rejects a project without a tier", () => {
-  expect(() => selectTiers("quick", [{ test: { name: "new" } }])).toThrow("project new must have a tier");
-});
-
 test("selectTiers() rejects a mode that is not a tier", () => {
   expect(() => selectTiers("quick,fast", [])).toThrow('got "fast"');
 });
