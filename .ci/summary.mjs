@@ -1,6 +1,7 @@
 // @ts-check
 /**
- * Prints the summed duration of each project, then "N passed, N failed, N skipped" and exits non-zero when anything failed or did not run.
+ * Prints the summed duration of each project, the skipped tests by reason, and "N passed, N failed, N skipped".
+ * Exits non-zero when anything failed or did not run.
  *
  *   node .ci/summary.mjs <directory> <step>=<exit status>...
  *
@@ -47,7 +48,7 @@ if (counts.passed === 0) fail("no test passed");
 
 const durations = join(directory, "durations.jsonl");
 const lines = existsSync(durations) ? readFileSync(durations, "utf8").split("\n").filter(Boolean) : [];
-/** @type {{ project: string, file: string, durationMs: number, executed: number }[]} */
+/** @type {{ project: string, file: string, durationMs: number, executed: number, skipReasons: string[] }[]} */
 const records = lines.map((line) => JSON.parse(line));
 
 /** These files run only if a variable asks for them. */
@@ -62,6 +63,13 @@ if (requiresAll) {
 // Files run concurrently, so the sums exceed the duration of the run.
 for (const [project, sumMs] of [...sumBy("project", "durationMs")].sort(([, a], [, b]) => b - a)) {
   console.log(`${(sumMs / 1000).toFixed(0).padStart(6)} s  ${project}`);
+}
+
+/** @type {Map<string, number>} */
+const skips = new Map();
+for (const reason of records.flatMap(({ skipReasons }) => skipReasons)) skips.set(reason, (skips.get(reason) ?? 0) + 1);
+for (const [reason, count] of [...skips].sort(([, a], [, b]) => b - a)) {
+  console.log(`${String(count).padStart(6)} x  skipped: ${reason}`);
 }
 console.log(`${counts.passed} passed, ${counts.failed} failed, ${counts.skipped} skipped`);
 process.exitCode = counts.failed === 0 ? 0 : 1;

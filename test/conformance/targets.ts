@@ -22,6 +22,8 @@ export interface Target {
   readonly features: ReadonlySet<Feature>;
   /** The cases that this driver handles differently from the server, with the reasons. */
   readonly differs?: Readonly<Record<string, string>>;
+  /** The number of cases of each topic that this driver cannot run; default 0. */
+  readonly unsupportedCounts?: Readonly<Record<string, number>>;
   start(): Promise<RunningTarget>;
 }
 
@@ -62,7 +64,23 @@ const byCClient = {
   "sequential creates with invalid paths": validatesPaths,
 };
 
-/** The same servers through the native driver. Unsupported cases are skipped. */
+/** The suite asserts these numbers, so a lost capability cannot silently remove cases from the run. */
+const unsupportedByNative = {
+  acls: 18,
+  creation: 9,
+  errors: 8,
+  paths: 20,
+  reconnects: 13,
+  sasl: 3,
+  sessions: 4,
+  stats: 4,
+  transactions: 8,
+  "watch-modes": 22,
+  "watch-permissions": 11,
+  watches: 12,
+};
+
+/** The same servers through the native driver. Unsupported cases are left out. */
 function byNative(target: Target): Target {
   return {
     ...target,
@@ -70,6 +88,7 @@ function byNative(target: Target): Target {
     isReference: false,
     driver: () => native(),
     differs: byCClient,
+    unsupportedCounts: unsupportedByNative,
   };
 }
 

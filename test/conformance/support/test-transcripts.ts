@@ -18,16 +18,15 @@ export interface TranscriptCase {
   readonly needs?: ReadonlySet<Capability>;
 }
 
-/** The reason to skip the case on this target. It is appended to the test's title. */
-function skipReasonFor({ name, needs = new Set() }: TranscriptCase, target: Target): string | undefined {
-  if (!target.isOfRecordedVersion) return "written for another version";
+/** The reason why the target's driver cannot run the case, or undefined if it can. */
+function unsupportedReason({ name, needs = new Set() }: TranscriptCase, target: Target): string | undefined {
   const { capabilities } = target.driver();
   const missing = [...needs].filter((needed) => !capabilities.has(needed));
   if (missing.length > 0) return `needs ${missing.join(", ")}`;
   return target.differs?.[name];
 }
 
-/** Tests every case on every target that has the feature. Each result must match the recorded transcript. */
+/** Tests every supported case on every target with the feature. Each result must match the recorded transcript. */
 export function testTranscripts<Case extends TranscriptCase>(
   topic: string,
   cases: readonly Case[],
@@ -56,16 +55,24 @@ export function testTranscripts<Case extends TranscriptCase>(
       if (writes) expected.save(names);
     });
 
-    for (const example of cases) {
-      const skipReason = skipReasonFor(example, target);
-      test.skipIf(skipReason !== undefined)(
-        skipReason === undefined ? example.name : `${example.name} (${skipReason})`,
-        async () => {
-          const actual = await show(example, { target, servers: running.servers });
-          if (writes) expected.set(example.name, actual);
-          else expect(actual).toBe(expected.get(example.name));
-        },
-      );
+    const supported = cases.filter((example) => unsupportedReason(example, target) === undefined);
+    const unsupported = cases.filter((example) => !supported.includes(example));
+    const expectedCount = target.unsupportedCounts?.[topic] ?? 0;
+
+    if (unsupported.length > 0 || expectedCount > 0) {
+      test(`the driver cannot run exactly ${expectedCount} cases`, () => {
+        const reasons = unsupported.map((example) => `${example.name} (${unsupportedReason(example, target)})`);
+        expect(unsupported.length, reasons.join("\n")).toBe(expectedCount);
+      });
+    }
+
+    for (const example of supported) {
+      test(example.name, async ({ skip }) => {
+        skip(!target.isOfRecordedVersion, "the transcripts are of another ZooKeeper version");
+        const actual = await show(example, { target, servers: running.servers });
+        if (writes) expected.set(example.name, actual);
+        else expect(actual).toBe(expected.get(example.name));
+      });
     }
   });
 }
