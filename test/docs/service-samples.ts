@@ -1,5 +1,5 @@
 import { readFile, writeFile } from "node:fs/promises";
-import { type Agent, get, type IncomingMessage } from "node:http";
+import { type Agent, type IncomingMessage, request } from "node:http";
 import { RunningProcess } from "../support/running-process.ts";
 import { CompiledBlocks } from "./compile.ts";
 import { codeBlock } from "./documents.ts";
@@ -23,8 +23,8 @@ export class ServiceSamples implements Disposable {
     const compiled = this.#compiled.fileOf(blocks[name]);
     const file = compiled.replace(/\.js$/, `-${this.#started++}.js`);
     const code = await readFile(compiled, "utf8");
-    await writeFile(file, adapt(code.replace("zk1:2181,zk2:2181,zk3:2181", servers)));
-    return new RunningProcess(process.execPath, [file], { env: { PORT: "0" } });
+    await writeFile(file, adapt(code));
+    return new RunningProcess(process.execPath, [file], { env: { PORT: "0", QUORATE_CONNECT: servers } });
   }
 
   [Symbol.dispose](): void {
@@ -32,19 +32,32 @@ export class ServiceSamples implements Disposable {
   }
 }
 
+/** Makes the service's nightly job due every second, and removes its timeout. */
+export function withConstantRuns(code: string): string {
+  return code.replace('"0 3 * * *"', '"* * * * * *"').replace("runTimeoutMs: 20_000,", "");
+}
+
 /** Waits until the sample is listening and registered, and returns its port. */
 export async function portOf(sample: RunningProcess): Promise<number> {
-  const line = /serving at port (\d+)\n/;
+  await sample.waitForOutput("serving orders");
+  return listeningPortOf(sample);
+}
+
+/** Waits until the sample is listening, and returns its port. */
+export async function listeningPortOf(sample: RunningProcess): Promise<number> {
+  const line = /listening on port (\d+)\n/;
   await sample.waitForOutput(line);
   return Number(line.exec(sample.stdout)?.[1]);
 }
 
 /** Requests an order, and resolves at the end of the response. */
-export function requestOrder(port: number, agent: Agent, order = 1): Promise<IncomingMessage> {
+export function requestOrder(port: number, agent: Agent, order = 1, method = "POST"): Promise<IncomingMessage> {
   return new Promise((resolve, reject) => {
-    get({ host: "127.0.0.1", port, path: `/orders/${order}`, agent }, (response) => {
+    request({ method, host: "127.0.0.1", port, path: `/orders/${order}`, agent }, (response) => {
       response.resume().on("error", reject);
       response.on("end", () => resolve(response));
-    }).on("error", reject);
+    })
+      .on("error", reject)
+      .end();
   });
 }

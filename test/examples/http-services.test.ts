@@ -28,7 +28,7 @@ test("a service of the http-services example stops if a request on a keep-alive 
   app.get("/orders/1", (_, reply) => void reply.hijack());
   const service = await RunningService.start(app, { name: "orders", servers, routes() {} });
   const received = once(app.server, "request");
-  const response = requestOrder((app.server.address() as AddressInfo).port, new Agent({ keepAlive: true }));
+  const response = requestOrder((app.server.address() as AddressInfo).port, new Agent({ keepAlive: true }), 1, "GET");
   const [, pending] = (await received) as [unknown, ServerResponse];
 
   let isStopped = false;

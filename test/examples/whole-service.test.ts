@@ -8,6 +8,7 @@ import { Queue } from "@quorate/sync";
 import { request } from "undici";
 import { expect, onTestFinished, test } from "vitest";
 import { codeBlocks } from "../docs/documents.ts";
+import { withConstantRuns } from "../docs/service-samples.ts";
 import { bundled } from "../support/bundled.ts";
 import { eventually } from "../support/eventually.ts";
 import { skipWithout } from "../support/platform.ts";
@@ -23,12 +24,17 @@ console.log = (line) => {
 };
 `;
 
-/** The document's program. Its session outlasts `eventually()`, so an expiry cannot explain a handover. */
+/**
+ * The document's program. Its session outlasts `eventually()`, so an expiry cannot explain a handover. A scheduled run
+ * lasts until SIGTERM, so one instance is always in the middle of a run.
+ */
 async function program(): Promise<string> {
   const path = "docs/operating/service.md";
   const code = codeBlocks({ path, text: await readFile(path, "utf8") })[0]?.code ?? "";
-  const adapted = code.replace(/connect\("[^"]+", \{/, "connect(process.env.SERVERS, { sessionTimeoutMs: 60_000,");
-  expect(adapted).not.toBe(code);
+  const adapted = withConstantRuns(code)
+    .replace("closeOnExit:", "sessionTimeoutMs: 60_000, closeOnExit:")
+    .replace("pause(1_000, undefined,", 'once(process, "SIGTERM",');
+  expect(adapted).toMatch(/sessionTimeoutMs[^]*once\(process/);
   const file = resolve("node_modules/.cache/quorate-tests/whole-service.ts");
   await mkdir(dirname(file), { recursive: true });
   await writeFile(file, crashHook + adapted);
@@ -43,10 +49,10 @@ test("the program of service.md loses no request and repeats no job in a rolling
   const queue = new Queue(client, "/queues/invoices");
   const all: RunningProcess[] = [];
   const start = async (): Promise<RunningProcess> => {
-    const instance = new RunningProcess(process.execPath, [file], { env: { SERVERS: servers } });
+    const instance = new RunningProcess(process.execPath, [file], { env: { PORT: "0", QUORATE_CONNECT: servers } });
     onTestFinished(() => instance[Symbol.asyncDispose]());
     all.push(instance);
-    await instance.waitForOutput("serving at port");
+    await instance.waitForOutput("serving orders");
     return instance;
   };
   const invoices = (instances: readonly RunningProcess[]): string[] =>
@@ -64,7 +70,10 @@ test("the program of service.md loses no request and repeats no job in a rolling
       const order = String(orders.length);
       orders.push(order);
       try {
-        const { statusCode, body } = await request(`http://orders.service/orders/${order}`, { dispatcher });
+        const { statusCode, body } = await request(`http://orders.service/orders/${order}`, {
+          method: "POST",
+          dispatcher,
+        });
         await body.dump();
         if (statusCode !== 202) failures.push(statusCode);
       } catch (error) {
@@ -90,17 +99,17 @@ test("the program of service.md loses no request and repeats no job in a rolling
   expect(invoices(all).toSorted()).toEqual(orders.toSorted());
 
   const current = all.slice(old.length);
-  const leads = ({ stdout }: RunningProcess): boolean => stdout.includes("closes the books");
-  const leader = await eventually(() => current.find(leads));
-  const successors = current.filter((instance) => !leads(instance));
+  const runsSchedule = ({ stdout }: RunningProcess): boolean => stdout.includes("closing the books");
+  const holder = await eventually(() => current.find(runsSchedule));
+  const successors = current.filter((instance) => !runsSchedule(instance));
   expect(successors).toHaveLength(1);
   let attempts = 0;
   const fatal = await eventually(async () => {
-    const seen = invoices([leader]).find((order) => order.startsWith("crash-"));
-    if (seen === undefined) await queue.put({ order: `crash-${leader.pid}-${attempts++}` });
+    const seen = invoices([holder]).find((order) => order.startsWith("crash-"));
+    if (seen === undefined) await queue.put({ order: `crash-${holder.pid}-${attempts++}` });
     return seen;
   });
-  expect(await leader.result).toMatchObject({ status: 1, stderr: expect.stringContaining("crashed") });
+  expect(await holder.result).toMatchObject({ status: 1, stderr: expect.stringContaining("crashed") });
   // The successor prints an invoice only while it holds the lock.
-  await eventually(() => successors.every(leads) && invoices(successors).includes(fatal));
+  await eventually(() => successors.every(runsSchedule) && invoices(successors).includes(fatal));
 });

@@ -6,7 +6,7 @@ import { createDispatcher } from "@quorate/registry/undici";
 import type { ZooKeeperEnsemble } from "@quorate/testing";
 import { request } from "undici";
 import { afterAll, beforeAll, test } from "vitest";
-import { portOf, requestOrder, ServiceSamples } from "../docs/service-samples.ts";
+import { portOf, requestOrder, ServiceSamples, withConstantRuns } from "../docs/service-samples.ts";
 import { faultFree, startEnsemble } from "../support/ensembles.ts";
 import { eventually } from "../support/eventually.ts";
 import type { RunningProcess } from "../support/running-process.ts";
@@ -24,21 +24,31 @@ afterAll(async () => {
 });
 
 /**
- * A sample's leader only sleeps for a minute. This replacement for `node:timers/promises` turns that sleep into a step
- * that needs a second to stop, and prints its start and end by the clock that all processes share.
+ * The work of a sample's leader or schedule is a sleep. This replacement for `node:timers/promises` turns that sleep
+ * into a step that lasts until the promise `stopped` settles, needs another second to stop, and prints its start and end
+ * by the clock that all processes share.
  */
-const slowSteps = `data:text/javascript,${encodeURIComponent(`
+const slowSteps = (stopped: string): string =>
+  `data:text/javascript,${encodeURIComponent(`
+import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 export async function setTimeout(delayMs, ...rest) {
-  if (delayMs !== 60_000) return sleep(delayMs, ...rest);
+  if (delayMs !== 1_000) return sleep(delayMs, ...rest);
   console.log("step starts at " + process.hrtime.bigint());
-  await sleep(delayMs, ...rest).finally(async () => {
+  await ${stopped}.finally(async () => {
     await sleep(1_000);
     console.log("step ends at " + process.hrtime.bigint());
   });
 }`)}`;
 
-/** The starts and ends of the leaders' steps, in the order in which they happened. */
+/** A drain aborts a leader's signal. */
+const slowLeader = (code: string): string => code.replace("node:timers/promises", slowSteps("sleep(60_000, ...rest)"));
+
+/** A drain lets a scheduled run finish, so its step watches for SIGTERM itself. */
+const slowSchedule = (code: string): string =>
+  withConstantRuns(code).replace("node:timers/promises", slowSteps('once(process, "SIGTERM")'));
+
+/** The starts and ends of the steps, in the order in which they happened. */
 function stepEvents(processes: readonly RunningProcess[]): string[] {
   return processes
     .flatMap(({ stdout }) => [...stdout.matchAll(/^step (starts|ends) at (\d+)\n/gm)])
@@ -76,7 +86,7 @@ function startLoad(callers: readonly Caller[]): { readonly responses: number[]; 
   const loops = callers.map(async (call, index) => {
     while (!isStopped) {
       const status = await call(index).catch(String);
-      if (status === 200 || status === 202) responses[index] = (responses[index] ?? 0) + 1;
+      if (status === 200 || status === 201 || status === 202) responses[index] = (responses[index] ?? 0) + 1;
       else failures.push(status);
       await pause(100); // limits the CPU time
     }
@@ -92,26 +102,27 @@ function startLoad(callers: readonly Caller[]): { readonly responses: number[]; 
 }
 
 test.concurrent.for([
-  { name: "service", hasLeader: true },
-  { name: "NestJS", hasLeader: true },
-  { name: "Fastify", hasLeader: false },
-  { name: "Express", hasLeader: false },
+  { name: "service", addSteps: slowSchedule },
+  { name: "NestJS", addSteps: slowLeader },
+  { name: "Fastify", addSteps: undefined },
+  { name: "Express", addSteps: undefined },
 ] as const)(
-  "a rolling restart of the $name sample under keep-alive load has exit code 0, no failed request and no overlapping leaders",
-  async ({ name, hasLeader }, { expect, onTestFinished }) => {
+  "a rolling restart of the $name sample under keep-alive load has exit code 0, no failed request and no overlapping terms or runs",
+  async ({ name, addSteps }, { expect, onTestFinished }) => {
+    const hasSteps = addSteps !== undefined;
     await using root = await connect(ensemble.connectString);
     await root.create(`/${name}`, null);
     const servers = `${ensemble.connectString}/${name}`;
     const processes: RunningProcess[] = [];
     const start = async (): Promise<Instance> => {
-      const running = await samples.start(name, servers, (code) => code.replace("node:timers/promises", slowSteps));
+      const running = await samples.start(name, servers, addSteps);
       onTestFinished(() => running[Symbol.asyncDispose]());
       processes.push(running);
       return { running, port: await portOf(running) };
     };
-    // One after the other, so that each is the leader when it is stopped.
+    // One after the other, so that each is in a step when it is stopped.
     const first = await start();
-    if (hasLeader) await first.running.waitForOutput("step starts");
+    if (hasSteps) await first.running.waitForOutput("step starts");
     const old = [first, await start()];
     let newest = first;
 
@@ -120,7 +131,10 @@ test.concurrent.for([
     // A retry on another instance would hide a refused connection.
     await using dispatcher = createDispatcher(registry, { attempts: 1 });
     const discoveringCaller: Caller = async (order) => {
-      const { statusCode, body } = await request(`http://orders.service/orders/${order}`, { dispatcher });
+      const { statusCode, body } = await request(`http://orders.service/orders/${order}`, {
+        method: "POST",
+        dispatcher,
+      });
       await body.dump();
       return statusCode;
     };
@@ -132,7 +146,7 @@ test.concurrent.for([
     try {
       await progress();
       for (const { running } of old) {
-        if (hasLeader) await running.waitForOutput("step starts");
+        if (hasSteps) await running.waitForOutput("step starts");
         newest = await start();
         running.kill("SIGTERM");
         expect(await running.result).toMatchObject({ status: 0 });
@@ -142,7 +156,7 @@ test.concurrent.for([
       expect(await load.stop()).toEqual([]);
     }
 
-    if (!hasLeader) return;
+    if (!hasSteps) return;
     await eventually(() => stepEvents(processes.slice(old.length)).length > 0);
     const events = stepEvents(processes);
     expect(events).toEqual(events.map((_, index) => (index % 2 === 0 ? "starts" : "ends")));

@@ -26,7 +26,7 @@ export async function leaveUnderLoad({ client, webPort }: Stage, running: Runnin
   const responses = { leaving: 0, staying: 0 };
   const call = async (): Promise<void> => {
     while (!isGone) {
-      const { statusCode, body } = await request("http://orders.service/orders/17", { dispatcher });
+      const { statusCode, body } = await request("http://orders.service/orders/17", { method: "POST", dispatcher });
       expect(statusCode).toBeLessThan(300);
       responses[(await body.text()).includes("the stand-in") ? "staying" : "leaving"] += 1;
     }

@@ -1,7 +1,7 @@
 import { LeaderLatch } from "@quorate/leader";
 import { Mutex } from "@quorate/lock";
 import { ServiceRegistry } from "@quorate/registry";
-import { readSchedule, triggerSchedule } from "@quorate/schedule";
+import { readSchedule, Schedule, triggerSchedule } from "@quorate/schedule";
 import { Shards } from "@quorate/shards";
 import { Queue } from "@quorate/sync";
 import { expect } from "vitest";
@@ -100,7 +100,7 @@ const serves = (name: string): Expiry =>
       await using registry = new ServiceRegistry(client);
       const service = await registry.discover(name);
       const [instance] = await service.waitFor({ atLeast: 1 });
-      expect((await fetch(`http://127.0.0.1:${instance?.port}/orders/17`)).ok).toBe(true);
+      expect((await fetch(`http://127.0.0.1:${instance?.port}/orders/17`, { method: "POST" })).ok).toBe(true);
     },
   });
 
@@ -139,26 +139,28 @@ export const isDrained =
       return true;
     });
 
-/** The session expires while the service holds an item, its leadership and its registration, and waits for the lock. */
+/** The session expires while the service holds an item, a scheduled run and its registration, and waits for a lock. */
 function wholeService(): Expiry {
-  let releaseLedger: () => Promise<void>;
-  return keeps("/leaders/orders/", {
+  let releaseOrder: () => Promise<void>;
+  return keeps("/schedules/close-books/", {
+    replace: ["pause(1_000", "pause(600_000"],
     before: async ({ client }) => {
-      const lease = await new Mutex(client, "/locks/ledger").acquire();
-      releaseLedger = () => lease.release();
+      const lease = await new Mutex(client, "/locks/order-16").acquire();
+      releaseOrder = () => lease.release();
       await new Queue(client, "/queues/invoices").put({ order: "16" });
+      await new Schedule(client, "/schedules/close-books", { cron: "0 3 * * *" }).trigger();
     },
     ready: async (stage, running) => {
       await stage.hasEphemerals("/queues/invoices/claims/");
-      await stage.hasEphemerals("/locks/ledger/");
-      await running.waitForOutput("closes the books");
+      await stage.hasEphemerals("/locks/order-16/");
+      await running.waitForOutput("closing the books");
     },
     continues: async (stage, running) => {
-      await releaseLedger();
+      await releaseOrder();
       await serves("orders").continues(stage, running);
       await running.waitForOutput("invoice for order 17");
       await isDrained("/queues/invoices")(stage, running);
-      await running.waitForOutput(/closes the books[^]*closes the books/);
+      await running.waitForOutput(/closing the books[^]*closing the books/);
       expect(running.stdout.match(/invoice for order 16/g)).toHaveLength(1);
     },
   });

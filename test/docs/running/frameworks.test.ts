@@ -2,11 +2,12 @@ import { once } from "node:events";
 import { Agent } from "node:http";
 import { connect } from "node:net";
 import { Mutex } from "@quorate/lock";
+import { Queue } from "@quorate/sync";
+import { FaultProxy } from "@quorate/testing";
 import { afterAll, expect, test } from "vitest";
 import { eventually } from "../../support/eventually.ts";
 import { skipWithout } from "../../support/platform.ts";
-import { refusingPort } from "../../support/refusing-port.ts";
-import { portOf, requestOrder, ServiceSamples } from "../service-samples.ts";
+import { listeningPortOf, portOf, requestOrder, ServiceSamples } from "../service-samples.ts";
 import { Stage } from "./stage.ts";
 
 const samples = new ServiceSamples();
@@ -19,17 +20,53 @@ test("the Fastify sample responds at an address other than localhost", async () 
   await using stage = await Stage.open();
   await using running = await samples.start("Fastify", stage.server.connectString);
   const port = await portOf(running);
-  expect(await (await fetch(`http://127.0.0.2:${port}/orders/17`)).text()).toBe("order 17 is in the ledger");
+  expect(await (await fetch(`http://127.0.0.2:${port}/orders/17`, { method: "POST" })).text()).toBe(
+    "order 17 is in the ledger",
+  );
 });
 
-test("the Fastify sample exits with a ConnectError that names the server if ZooKeeper is unavailable", async () => {
-  await using unavailable = await refusingPort();
-  const servers = unavailable.connectString;
-  await using running = await samples.start("Fastify", servers);
-  const { status, stderr } = await running.result;
-  expect(status).toBe(1);
-  expect(stderr).toContain("ConnectError");
-  expect(stderr).toContain(servers);
+test.concurrent.for(["service", "NestJS", "Fastify", "Express"] as const)(
+  "the %s sample responds to /livez while ZooKeeper is down, at startup and later",
+  async (name, { expect: expectHere }) => {
+    await using stage = await Stage.open();
+    await using proxy = await FaultProxy.listen({ target: { host: "127.0.0.1", port: stage.server.port } });
+    proxy.mode = "refuse";
+    const servers = `127.0.0.1:${proxy.port}`;
+    await using running = await samples.start(name, servers);
+    const port = await listeningPortOf(running);
+    const statusOf = async (path: string): Promise<number> => (await fetch(`http://127.0.0.1:${port}${path}`)).status;
+
+    // The log names the unreachable server.
+    await eventually(() => (running.stdout + running.stderr).includes(servers));
+    expectHere(await statusOf("/livez")).toBe(200);
+    if (name === "service") expectHere(await statusOf("/readyz")).toBe(503);
+
+    proxy.mode = "pass";
+    await running.waitForOutput("serving orders");
+    await stage.hasEphemerals("/services/orders/");
+
+    proxy.mode = "refuse";
+    proxy.cut();
+    expectHere(await statusOf("/livez")).toBe(200);
+    if (name === "service") expectHere(await statusOf("/readyz")).toBe(200);
+  },
+);
+
+test("the service sample queues a retried order once, and writes other invoices while that order is locked", async () => {
+  await using stage = await Stage.open();
+  await using running = await samples.start("service", stage.server.connectString);
+  const port = await portOf(running);
+  const lease = await new Mutex(stage.client, "/locks/order-1").acquire();
+
+  for (const order of [1, 1, 2])
+    expect(await requestOrder(port, new Agent(), order)).toMatchObject({ statusCode: 202 });
+  await running.waitForOutput("invoice for order 2");
+  expect(running.stdout).not.toContain("invoice for order 1");
+  const items = await new Queue<{ order: string }>(stage.client, "/queues/invoices").list();
+  expect(items.filter(({ value }) => value?.order === "1")).toHaveLength(1);
+
+  await lease.release();
+  await running.waitForOutput("invoice for order 1");
 });
 
 async function isListening(port: number): Promise<boolean> {
@@ -45,31 +82,31 @@ async function isListening(port: number): Promise<boolean> {
 }
 
 test.concurrent.for([
-  { name: "NestJS", signal: "SIGTERM", lockPath: "/locks/order-1" },
-  { name: "NestJS", signal: "SIGINT", lockPath: "/locks/order-1" },
-  { name: "Fastify", signal: "SIGTERM", lockPath: "/locks/ledger" },
-  { name: "Express", signal: "SIGTERM", lockPath: "/locks/ledger" },
+  { name: "NestJS", signal: "SIGTERM", statusCode: 201 },
+  { name: "NestJS", signal: "SIGINT", statusCode: 201 },
+  { name: "Fastify", signal: "SIGTERM", statusCode: 200 },
+  { name: "Express", signal: "SIGTERM", statusCode: 200 },
 ] as const)(
   "the $name sample exits with code 0 after $signal if requests on keep-alive connections are in flight when the drain ends",
-  async ({ name, signal, lockPath }, { expect: expectHere }) => {
+  async ({ name, signal, statusCode }, { expect: expectHere }) => {
     await using stage = await Stage.open();
     // The requests wait for the lock during the whole drain.
     await using running = await samples.start(name, stage.server.connectString, (code) =>
       code.replace("timeoutMs: 5_000", "timeoutMs: 60_000"),
     );
     const port = await portOf(running);
-    const lease = await new Mutex(stage.client, lockPath).acquire();
+    const lease = await new Mutex(stage.client, "/locks/order-1").acquire();
     // Neither agent closes its connection.
     const [idle, busy] = [new Agent({ keepAlive: true }), new Agent({ keepAlive: true })];
     const responses = Promise.all([requestOrder(port, idle), requestOrder(port, busy)]);
     responses.catch(() => {});
-    await stage.hasEphemerals(`${lockPath}/`, 2);
+    await stage.hasEphemerals("/locks/order-1/", 2);
 
     running.kill(signal);
     await eventually(async () => !(await isListening(port)));
     await lease.release();
 
-    expectHere(await responses).toMatchObject([{ statusCode: 200 }, { statusCode: 200 }]);
+    expectHere(await responses).toMatchObject([{ statusCode }, { statusCode }]);
     await eventually(async () => {
       await expectHere(requestOrder(port, busy)).rejects.toMatchObject({ code: "ECONNREFUSED" });
       return true;

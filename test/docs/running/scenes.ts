@@ -67,6 +67,8 @@ const trusted = ({ directory }: Stage): Record<string, string> => ({
   NODE_EXTRA_CA_CERTS: `${directory}/zookeeper-ca.pem`,
 });
 
+const anyPort = (): Record<string, string> => ({ PORT: "0" });
+
 const vitest = [
   process.execPath,
   resolve("node_modules/vitest/vitest.mjs"),
@@ -143,15 +145,21 @@ export const scenes: Readonly<Record<string, Scene>> = {
   "docs/reference/errors.md#troubleshooting-by-error-code": { before: znodes("/orders") },
   // Nest's logger prints the registry's warning about the stage's loopback address.
   "docs/operating/frameworks.md#nestjs": {
-    shows: /^(.*registering 127\.0\.0\.1.*\n)?serving at port \d+\n$/,
+    env: anyPort,
+    shows: /^listening on port \d+\n(.*registering 127\.0\.0\.1.*\n)?serving orders\n$/,
     meanwhile: leaveUnderLoad,
   },
   // The registry's warning about the stage's loopback address is a JSON line of Fastify's logger.
   "docs/operating/frameworks.md#fastify": {
-    shows: /^(?=[^]*^\{"level":40,.*registering 127\.0\.0\.1)(?=[^]*^serving at port \d+$)/m,
+    env: anyPort,
+    shows: /^(?=[^]*^\{"level":40,.*registering 127\.0\.0\.1)(?=[^]*^serving orders$)/m,
     meanwhile: leaveUnderLoad,
   },
-  "docs/operating/frameworks.md#express": { shows: /^serving at port \d+\n$/, meanwhile: leaveUnderLoad },
+  "docs/operating/frameworks.md#express": {
+    env: anyPort,
+    shows: /^listening on port \d+\nserving orders\n$/,
+    meanwhile: leaveUnderLoad,
+  },
   "docs/getting-started.md#connect": { shows: /^connected \d+n\n$/ },
   "docs/getting-started.md#when-the-connection-breaks": {
     shows: /^connected\nsuspended\n(connecting\n)?connected\n/,
@@ -278,16 +286,17 @@ export const scenes: Readonly<Record<string, Scene>> = {
   },
   "packages/inspector/README.md#quorateinspector": { shows: /^serving /, isEndless: true },
   "docs/operating/service.md#a-whole-service": {
+    env: anyPort,
     before: async ({ client }) => {
       await client.create("/config/orders", '{"drainMs":3000}', { parents: true });
     },
-    shows: /^serving at port \d+\n[^]*stopped\n$/,
+    shows: /^listening on port \d+\nserving orders\n[^]*stopped\n$/,
     meanwhile: async (stage, running) => {
-      await running.waitForOutput(/serving at port \d+/);
+      await running.waitForOutput("serving orders");
       const address = `http://127.0.0.1:${/port (\d+)/.exec(running.stdout)?.[1]}`;
-      await running.waitForOutput("closes the books");
       const statuses = ["/livez", "/readyz", "/orders/17"].map(async (path) => (await fetch(address + path)).status);
-      expect(await Promise.all(statuses)).toEqual([200, 200, 202]);
+      expect(await Promise.all(statuses)).toEqual([200, 200, 404]);
+      expect((await fetch(`${address}/orders/17`, { method: "POST" })).status).toBe(202);
       await running.waitForOutput("invoice for order 17");
       expect(await (await fetch(`${address}/metrics`)).text()).toMatch(
         /^quorate_queue_item_count\{.*"ready".*\} \d+$/m,
