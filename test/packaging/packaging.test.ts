@@ -138,7 +138,7 @@ test("the command installs within its size limit, starts servers without testcon
   expect(megabytes).toBeLessThan(14);
   await using refusing = await refusingPort();
   await expect(consumer.run("npx", "quorate", "ls", "--kerberos", "--connect", refusing.connectString)).rejects.toThrow(
-    "npm install @quorate/kerberos kerberos",
+    "install @quorate/kerberos as you installed quorate, and kerberos from npm",
   );
 
   const up = (provider: string): Promise<string> =>

@@ -16,7 +16,8 @@ const columns: readonly Runtime[] = ["node-20", "node-22", "node-24", "node-26",
 /** The table's column for a runtime: the first word of each cell, by package. */
 async function documented(runtime: Runtime): Promise<Outcomes> {
   const page = await readFile("docs/reference/runtimes.md", "utf8");
-  const rows = page.split("\n").filter((line) => line.startsWith("| `"));
+  // Kerberos needs a KDC and a compiled addon: see test/processes/kerberos.test.ts.
+  const rows = page.split("\n").filter((line) => line.startsWith("| `") && !line.includes("@quorate/kerberos"));
   return Object.fromEntries(
     rows.map((row) => {
       const [name = "", ...cells] = row.split("|").slice(1, -1);

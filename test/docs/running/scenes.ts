@@ -332,7 +332,7 @@ export const scenes: Readonly<Record<string, Scene>> = {
   },
   "docs/testing/real-ensembles.md#network-faults": { shows: /ConnectionLossError/ },
   "packages/config/README.md#quorateconfig": { shows: /^4\n\{ poolSize: 4 \}\n/, isEndless: true },
-  "packages/core/README.md#quoratecore": { before: znodes("/app"), shows: /^hello \d+n\n$/ },
+  "packages/core/README.md#quoratecore": { shows: /^hello \d+n\n$/ },
   "packages/leader/README.md#quorateleader": stopsAfter("leading", /^leading\nstopping\n$/),
   "packages/liveness/README.md#quorateliveness": { shows: /^true\nsnapshot\n/, isEndless: true },
   "packages/lock/README.md#quoratelock": { shows: /^\d+n\n$/ },

@@ -10,7 +10,7 @@ type Trigger = (typeof triggers)[number];
 
 /** The rows of the manual's table, one for each call that a row names. */
 const documented = readFileSync("docs/concepts/cancellation.md", "utf8")
-  .replace(/^## [^]*/m, "")
+  .replace(/^[^]*## How each call ends/, "")
   .split("\n")
   .filter((line) => line.startsWith("| `"))
   .flatMap((line) => {

@@ -2,6 +2,7 @@
 // ("no"). Any other error fails the program, as does a leaked handle that keeps the process alive.
 import assert from "node:assert/strict";
 import { createServer } from "node:http";
+import { NestFactory } from "@nestjs/core";
 import {
   AggregationTemporality,
   InMemoryMetricExporter,
@@ -15,6 +16,7 @@ import { LeaderLatch } from "@quorate/leader";
 import { Group } from "@quorate/liveness";
 import { Mutex } from "@quorate/lock";
 import { native } from "@quorate/native";
+import { currentLease, QuorateModule, WithLock } from "@quorate/nestjs";
 import { QuorateInstrumentation } from "@quorate/otel";
 import { ServiceRegistry } from "@quorate/registry";
 import { DubboRegistry } from "@quorate/registry/dubbo";
@@ -153,6 +155,24 @@ const parts = {
     assert.equal(waits.dataPoints[0].value.count, 1);
     instrumentation.disable();
     await provider.shutdown();
+  },
+  async "@quorate/nestjs"() {
+    class Orders {
+      async confirm() {
+        return currentLease().fencingToken;
+      }
+    }
+    // JavaScript has no syntax for these decorators.
+    const method = Object.getOwnPropertyDescriptor(Orders.prototype, "confirm");
+    Object.defineProperty(
+      Orders.prototype,
+      "confirm",
+      Reflect.decorate([WithLock("/nest")], Orders.prototype, "confirm", method),
+    );
+    const imports = [QuorateModule.forRoot({ servers: server.connectString })];
+    const app = await NestFactory.createApplicationContext({ module: Orders, imports }, { logger: false });
+    assert.ok((await app.get(Orders).confirm()) > 0n);
+    await app.close();
   },
   async "@quorate/testing"() {
     await client.create("/lost");

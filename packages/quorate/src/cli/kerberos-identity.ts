@@ -23,7 +23,10 @@ export async function kerberosIdentityOf(flags: KerberosFlags): Promise<Auth | u
   if (!isRequested) return undefined;
   const { kerberos } = await import("@quorate/kerberos").catch((cause: unknown) => {
     if (codeOf(cause) !== "ERR_MODULE_NOT_FOUND") throw cause;
-    throw new UsageError("--kerberos needs two more packages: npm install @quorate/kerberos kerberos", { cause });
+    throw new UsageError(
+      "--kerberos needs two more packages: install @quorate/kerberos as you installed quorate, and kerberos from npm",
+      { cause },
+    );
   });
   return kerberos(options);
 }
