@@ -75,6 +75,8 @@ export function load(app) {
     page = event;
   });
   app.on(Application.EVENT_BOOTSTRAP_END, () => {
+    app.options.setValue("router", "manual");
+    app.options.setValue("theme", "manual");
     app.options.setValue("markdownItLoader", (parser) =>
       extendMarkdown(parser, (target, name) => rewriteLink(app, page, target, name)),
     );
