@@ -140,7 +140,8 @@ export class EphemeralLedger {
     for (const create of creates) {
       bytes += bytesOf(create);
       // A protected create is sent again only after the client has proved that the first attempt left nothing.
-      if (this.#unknown.has(create.path) && isProtected(create.path)) this.#put(this.#unknown, create.path, undefined);
+      if (this.#unknown.size > 0 && this.#unknown.has(create.path) && isProtected(create.path))
+        this.#put(this.#unknown, create.path, undefined);
     }
     if (bytes === 0 && !writes.some(({ op }) => op === "delete")) return send();
     const usedBytes = this.#settledBytes + this.#inFlightBytes + bytes;
@@ -197,7 +198,7 @@ export class EphemeralLedger {
   deleted(path: string): void {
     const entry = this.#owned.get(path) ?? this.#identify(path);
     if (entry === undefined) return;
-    this.#rememberDeleted(path);
+    this.#rememberDeleted(path, entry);
     this.#put(this.#owned, path, undefined);
     entry.onDeleted?.();
     this.onFreed();
@@ -212,7 +213,7 @@ export class EphemeralLedger {
     const entry = this.#owned.get(path);
     if (entry?.isConfirmed !== true) return;
     entry.isDisputed = true;
-    this.#rememberDeleted(path);
+    this.#rememberDeleted(path, entry);
   }
 
   /**
@@ -232,8 +233,8 @@ export class EphemeralLedger {
     this.#recentlyDeleted.clear();
   }
 
-  #rememberDeleted(path: string): void {
-    this.#lastDeleted = { path, afterZxid: this.#owned.get(path)?.seenZxid };
+  #rememberDeleted(path: string, { seenZxid }: LedgerEntry): void {
+    this.#lastDeleted = { path, afterZxid: seenZxid };
     if (this.#link.capabilities.has("ephemerals")) return;
     const paths = this.#recentlyDeleted;
     paths.delete(path);
@@ -269,9 +270,10 @@ export class EphemeralLedger {
     return this.#owned.get(path);
   }
 
-  #add(path: string, state?: Pick<LedgerEntry, "isConfirmed" | "isDisputed" | "seenZxid">): void {
-    const { onDeleted } = this.#owned.get(path) ?? {};
-    this.#put(this.#owned, path, { bytes: ephemeralBytes(path), onDeleted, ...state });
+  #add(path: string, state: Pick<LedgerEntry, "isConfirmed" | "isDisputed" | "seenZxid"> = {}): void {
+    const { isConfirmed = false, isDisputed = false, seenZxid } = state;
+    const onDeleted = this.#owned.get(path)?.onDeleted;
+    this.#put(this.#owned, path, { bytes: ephemeralBytes(path), onDeleted, isConfirmed, isDisputed, seenZxid });
   }
 
   #put(entries: Map<string, LedgerEntry>, path: string, entry: LedgerEntry | undefined): void {
