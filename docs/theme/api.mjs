@@ -17,7 +17,8 @@ function entryPoints() {
       const name = manifest.name + subpath.slice(1);
       if (source === undefined || hidden.includes(name)) return [];
       const description = subpath === "." ? manifest.description : undefined;
-      const rank = name === "@quorate/core" ? 0 : subpath === "." ? 1 : 2;
+      // "./recipe" is last: removing its deprecated aliases would also remove those names from later modules.
+      const rank = name === "@quorate/core" ? 0 : ({ ".": 1, "./recipe": 3 }[subpath] ?? 2);
       return { name, description, rank, file: join(packages, directory, source).replaceAll("\\", "/") };
     });
   });

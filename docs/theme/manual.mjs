@@ -10,6 +10,7 @@ import {
   Application,
   DefaultTheme,
   DocumentReflection,
+  IndexEvent,
   JSX,
   KindRouter,
   PageEvent,
@@ -18,8 +19,9 @@ import {
 } from "typedoc";
 import { extendMarkdown } from "./markdown.mjs";
 import { findPages, read, root, sections } from "./pages.mjs";
+import { indexSections } from "./search.mjs";
 
-/** @import { NavigationElement, ProjectReflection, Reflection } from "typedoc" */
+/** @import { NavigationElement, ProjectReflection, Reflection, RouterTarget } from "typedoc" */
 
 const repository = "https://github.com/quorate/quorate/blob/main/";
 const pages = findPages();
@@ -46,6 +48,12 @@ class ManualRouter extends KindRouter {
     if (!reflection.isDocument()) return super.getIdealBaseName(reflection);
     return urlOf(String(reflection.frontmatter["path"])).replace(/\.html$/, "");
   }
+
+  /** @override @param {RouterTarget} target */
+  getFullUrl(target) {
+    if (!(target instanceof DocumentReflection && target.parent?.isDocument())) return super.getFullUrl(target);
+    return `${super.getFullUrl(target.parent)}#${String(target.frontmatter["anchor"])}`;
+  }
 }
 
 class ManualTheme extends DefaultTheme {
@@ -68,6 +76,7 @@ export function load(app) {
   renderer.defineRouter("manual", ManualRouter);
   renderer.defineTheme("manual", ManualTheme);
   app.converter.on("end", ({ project }) => addPages(project));
+  renderer.on(IndexEvent.PREPARE_INDEX, indexSections);
 
   /** @type {PageEvent} */
   let page;

@@ -13,11 +13,13 @@ import { MultiLock } from "./multi-lock.ts";
 import { type AcquireOptions, type MutexOptions, mutexOptions } from "./mutex/options.ts";
 import { Mutex } from "./mutex.ts";
 
+/** @deprecated Use one `Mutex` per key, with {@link MutexOptions}. */
 export interface StripedLockOptions extends MutexOptions {
   /** The number of mutexes, from 1 to 1,000,000. All clients that use the path must pass the same number. */
   readonly stripes: number;
 }
 
+// oxlint-disable-next-line typescript/no-deprecated -- it is still supported
 const stripedOptions: OptionNames<StripedLockOptions> = defineOptions({ ...mutexOptions.names, stripes: true });
 
 const maxStripes = 1_000_000;
@@ -45,6 +47,7 @@ export class StripedLock {
   readonly #locks = new Map<number, Mutex>();
 
   /** @throws InvalidArgumentError if the path or an option is invalid */
+  // oxlint-disable-next-line typescript/no-deprecated -- it is still supported
   constructor(client: Client, path: string, options: StripedLockOptions) {
     checkClient(client, { op: "new StripedLock", path });
     warnDeprecated();

@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { promisify } from "node:util";
+import { inflateSync } from "node:zlib";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { hasChromium, launchChromium } from "../../command/support/page.ts";
 
@@ -39,6 +40,22 @@ test("the API reference omits deprecated aliases and internal functions, and mar
   expect(lock).toContain("ExclusiveLockOptions");
   expect(lock).not.toMatch(/lineoptions|contenderof/i);
   expect(pages.get(join(site, "classes/_quorate_lock.StripedLock.html"))).toContain("Deprecated");
+});
+
+test("the API reference has a name that only another import path has deprecated", () => {
+  expect(pages.get(join(site, "modules/_quorate_core_driver.html"))).toContain("errorFromServer");
+});
+
+test("the search index has the manual's sections, each with the anchor of its heading", () => {
+  const [, data = ""] = readFileSync(join(site, "assets/search.js"), "utf8").split('"');
+  const { rows }: { rows: { url: string }[] } = JSON.parse(inflateSync(Buffer.from(data, "base64")).toString());
+  const sections = rows.map(({ url }) => url).filter((url) => /^manual\/.*#/.test(url));
+  expect(sections).toContain("manual/reference/errors.html#lease_lost");
+  const broken = sections.filter((url) => {
+    const [file = "", id] = url.split("#");
+    return pages.get(join(site, file))?.includes(` id="${id}"`) !== true;
+  });
+  expect(broken).toEqual([]);
 });
 
 test.runIf(hasChromium)("without a network, a search finds Mutex and every diagram renders on a phone", async () => {
