@@ -32,7 +32,7 @@ const writeSample = (revision: number): Promise<void> =>
 beforeAll(async () => {
   const block = codeBlock("docs/testing/test-runners.md#hot-reload");
   using compiled = new CompiledBlocks([block]);
-  sample = (await readFile(compiled.fileOf(block), "utf8")).replace('"zk1:2181"', "process.env.QUORATE_CONNECT");
+  sample = await readFile(compiled.fileOf(block), "utf8");
   const tarballs = inject("tarballs").filter(({ name }) => /\/(protocol|core|lock)$/.test(name));
   consumer = await Consumer.install({
     ...Object.fromEntries(tarballs.map(({ name, file }) => [name, `file:${file}`])),

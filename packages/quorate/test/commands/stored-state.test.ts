@@ -145,6 +145,8 @@ test.each([
   await client.create("/count", new Uint8Array(8));
   const args = line.split(" ");
   const path = args.find((word) => word.startsWith("/")) ?? "";
+  // The producer deletes its marker when it has been idle for a moment.
+  await expect.poll(() => client.children("/queues/mail")).toEqual(["items"]);
   const before = await client.exists(path);
   expect(await quorate(...args)).toMatchObject({ status, stderr: expect.stringContaining(message) });
   expect(await client.exists(path)).toEqual(before);
