@@ -39,7 +39,8 @@ describe.skipIf(!hasChromium)("queues and schedules in quorate ui", () => {
     await dialog.waitFor();
     await meanwhile?.();
     await dialog.getByRole("button", { name: verb }).click();
-    await dialog.waitFor({ state: "detached" });
+    // If the change fails, the dialog stays open and shows the reason.
+    await expect.poll(() => dialog.allInnerTexts()).toEqual([]);
   }
 
   test("shows payloads and reasons as text, and discards one item, retries one and retries all", async () => {

@@ -142,11 +142,11 @@ test("every item is processed at least once and acked exactly once while consume
     const interrupted = [...killed, ...frozen.keys()];
     expect(silent.filter((value) => !interrupted.includes(value))).toEqual([]);
     // A consumer that was frozen with an item had its ack rejected after resuming, unless the ack was already in
-    // flight.
+    // flight. In its next session, it can receive the same item again.
     expect(frozen.size).toBe(2);
     for (const [value, worker] of frozen) {
       const kinds = (await worker.entries()).filter((entry) => entry.value === value).map(({ kind }) => kind);
-      expect(kinds.filter((kind) => kind !== "processing")).toEqual([expect.stringMatching(/^(rejected|acked)$/)]);
+      expect(kinds.join()).toMatch(/^processing,(acked|rejected(,processing,acked)?)$/);
     }
     for (const entry of logged)
       if (entry.kind === "rejected") expect(entry.code).toMatch(/^(LEASE_LOST|SESSION_EXPIRED)$/);
