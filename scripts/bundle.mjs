@@ -22,6 +22,9 @@ const programs = ["./src/main.ts", "./src/commands/demo/worker.ts"];
 /** Jest cannot load these, so the CommonJS files inline them. */
 const esmOnlyDependencies = ["p-retry", "is-network-error"];
 
+/** The command inlines cross-spawn and its dependencies, which would add six packages to every installation. */
+const spawnDependencies = ["cross-spawn", "isexe", "path-key", "shebang-command", "shebang-regex", "which"];
+
 /**
  * Node.js 20 and 22 define the symbols of `using` only in the main context, with these values, and Jest 29 runs modules
  * in another context. Every chunk starts with this, because a class reads the symbols when it is defined.
@@ -79,6 +82,7 @@ async function compile(directory, entries, format) {
     isAbsolute(id) ||
     // The bundler's helpers for `using`.
     id.startsWith("@oxc-project/runtime/") ||
+    spawnDependencies.includes(id) ||
     (isCommonJs && esmOnlyDependencies.includes(id));
   const { output } = await build({
     cwd: directory,
