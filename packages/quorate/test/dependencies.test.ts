@@ -13,7 +13,10 @@ test("package.json declares exactly the packages that the command imports", asyn
     [...source.matchAll(/(?:from|import\() ?"((?:@[\w.-]+\/)?[\w.-]+)(?:\/[^"]*)?"/g)].map(([, name]) => name),
   );
   const manifest = await readFile(new URL("package.json", root), "utf8");
-  const { dependencies, peerDependencies } = JSON.parse(manifest) as Record<string, object>;
+  // The build inlines the development dependencies.
+  const { dependencies, devDependencies, peerDependencies } = JSON.parse(manifest) as Record<string, object>;
   const packages = new Set(imported.filter((name) => name !== undefined && !name.startsWith(".")));
-  expect(new Set([...packages, ...parsers])).toEqual(new Set(Object.keys({ ...dependencies, ...peerDependencies })));
+  expect(new Set([...packages, ...parsers])).toEqual(
+    new Set(Object.keys({ ...dependencies, ...devDependencies, ...peerDependencies })),
+  );
 });
