@@ -103,7 +103,8 @@ test("when the server freezes beyond the session timeout, clients drop their lea
   const lease = await new Mutex(one, "/lock").acquire();
   const old = [one.session.id, two.session.id];
   server.freeze();
-  await eventually(() => clients.every(({ state }) => state === "lost"));
+  // The state reads the clock, so it can change a moment before the signals abort.
+  await eventually(() => clients.every(({ state, session }) => state === "lost" && session.signal.aborted));
   // The clients used their own clocks: the server has sent nothing and expired nothing.
   expect(server.leaks().sessions).toEqual(expect.arrayContaining(old));
   expect([lease.signal.reason, terms[0]?.signal.reason]).toMatchObject([

@@ -251,8 +251,8 @@ test("a quorum loss longer than the session timeout leads to a new session and d
   await eventually(() => states.includes("suspended"));
   const pinned = settledResult(old.create("/long-outage/pinned", "", { mode: "ephemeral" }));
   const tooLate = settledResult(client.set("/long-outage", "given up"));
-  await eventually(() => client.state === "lost");
-  expect(old.signal.aborted).toBe(true);
+  await eventually(() => old.signal.aborted);
+  expect(client.state).toBe("lost");
   expect(await pinned).toMatchObject({ error: { code: "SESSION_EXPIRED", outcome: "not-applied" } });
   expect(await tooLate).toMatchObject({ error: { code: "CONNECTION_LOSS", outcome: "not-applied" } });
   // Longer than the default operation timeout, which could end this read as it did the write.

@@ -320,7 +320,7 @@ describe("DoubleBarrier", () => {
     const { id } = client.session;
     const server = serverOf(zookeeper);
     server.freeze();
-    await eventually(() => client.state === "lost");
+    await eventually(() => client.session.signal.aborted);
     server.thaw();
     await eventually(() => client.state === "connected" && client.session.id !== id);
     const b = memberOf(other, "b", 3).enter();
