@@ -22,6 +22,13 @@ class Locks {
 
 const timeout = { code: "TIMEOUT", op: "run" };
 
+// With the clock stopped, only its timer ends a run. A stall of 50 ms would otherwise end it before a nested call starts.
+beforeEach(() => {
+  const now = performance.now();
+  jest.spyOn(performance, "now").mockReturnValue(now);
+});
+afterEach(() => jest.restoreAllMocks());
+
 async function localLocks(): Promise<Locks> {
   const module = Test.createTestingModule({ imports: [QuorateModule.forTesting()], providers: [Locks] });
   return (await module.compile()).get(Locks);
@@ -48,6 +55,7 @@ describe.each(
     await expect(call).rejects.toMatchObject(timeout);
     await expect(locks.impatient()).rejects.toMatchObject({ code: "TIMEOUT", op: "acquire" });
     expect(reason).toMatchObject(timeout);
+    jest.restoreAllMocks();
     work.open();
     await locks.untimed(() => {});
     await eventually(() => expect(contenders("/a")).toEqual([]));
