@@ -12,8 +12,8 @@ const { scripts } = JSON.parse(readFileSync("package.json", "utf8"));
 /** The checks in one row run sequentially, because the package check needs the declarations that `tsc` writes. */
 const lines = [
   ["check:types", "check:packages"],
-  ["docs", "check:release"],
-  ["check:unused", "check:lint", "check:format"],
+  ["check:unused", "check:release"],
+  ["check:lint", "check:format"],
 ];
 
 /** @param {string} name */

@@ -14,6 +14,7 @@ export default defineConfig({
   test: {
     include: ["test/integration/registry-undici*.test.ts"],
     globalSetup: ["test/support/shared-embedded.ts"],
+    isolate: false,
     testTimeout: 60_000,
     hookTimeout: 120_000,
   },
