@@ -114,9 +114,10 @@ describe.skipIf(!hasKerberos())("Kerberos, with a real KDC and three servers tha
     await using client = await open();
     const { id } = client.session;
     await realm.ticketExpiry(environment);
-    // GSSAPI accepts a ticket during the second in which it expires.
+    // GSSAPI accepts a ticket during the second in which it expires, so the client may reconnect. An attempt in
+    // progress is not cut: that would abort it before GSSAPI reports the expiry.
     await eventually(() => {
-      cutConnections();
+      if (client.state === "connected") cutConnections();
       expect(logged.join("\n")).toMatch(/authentication failed: .*expired/);
       return true;
     });
