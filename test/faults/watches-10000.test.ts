@@ -24,9 +24,9 @@ beforeAll(async () => {
 
 beforeEach(async () => {
   routes = await Routes.open(ensemble);
-  // A long session has a long response timeout, so a busy server causes no second reconnect.
+  // A long session has a long response timeout, so a busy server causes no unplanned reconnect.
   client = await connect(routes.connectString, { sessionTimeoutMs: 40_000, retry: false });
-  observer = await connect(ensemble.connectString);
+  observer = await connect(ensemble.connectString, { sessionTimeoutMs: 40_000 });
   await observer.create(root);
   await changeAll((transaction, path) => transaction.create(path, "0"), paths);
 });
