@@ -16,7 +16,7 @@ let routes: Routes;
 let observer: Client;
 
 beforeAll(async () => {
-  ensemble = await startEnsemble();
+  ensemble = await startEnsemble({ config: { maxSessionTimeout: 60_000 } });
   observer = await connect(ensemble.connectString);
 });
 

@@ -11,7 +11,7 @@ let ensemble: ZooKeeperEnsemble;
 let routes: Routes;
 
 beforeAll(async () => {
-  ensemble = await startEnsemble(faultFree);
+  ensemble = await startEnsemble({ ...faultFree, config: { maxSessionTimeout: 60_000 } });
 });
 
 beforeEach(async () => {
@@ -32,7 +32,7 @@ function open(): number {
 }
 
 test.each([1, 2, 3])("the session fails over to member %i when the other two are unresponsive", async (id) => {
-  await using client = await connect(routes.connectString, { sessionTimeoutMs: 30_000 });
+  await using client = await connect(routes.connectString);
   const states = statesOf(client);
   const session = client.session.id;
   await client.create(`/silent-${id}`, "", { mode: "ephemeral" });

@@ -19,7 +19,7 @@ let client: Client;
 let observer: Client;
 
 beforeAll(async () => {
-  ensemble = await startEnsemble(faultFree);
+  ensemble = await startEnsemble({ ...faultFree, config: { maxSessionTimeout: 60_000 } });
 });
 
 beforeEach(async () => {
@@ -27,6 +27,7 @@ beforeEach(async () => {
   // A long session has a long response timeout, so a busy server causes no unplanned reconnect.
   client = await connect(routes.connectString, { sessionTimeoutMs: 40_000, retry: false });
   observer = await connect(ensemble.connectString, { sessionTimeoutMs: 40_000 });
+  expect(observer.session.negotiatedTimeoutMs).toBe(40_000);
   await observer.create(root);
   await changeAll((transaction, path) => transaction.create(path, "0"), paths);
 });
