@@ -13,3 +13,15 @@ test("recipes and create() with parents create a missing chroot, and a plain cre
   await using root = await connect(server.connectString);
   expect(await root.children("/")).toEqual(expect.arrayContaining(["first", "second"]));
 });
+
+test.for(["/", "/locks/a"])("a chroot that a lock on %s has created stays when it is empty", async (path) => {
+  await using server = await EmbeddedServer.start();
+  await using client = await connect(`${server.connectString}/team/app`);
+  await new Mutex(client, path).run(() => {});
+  for (let level = 0; level < 4; level++) server.reapContainers();
+  expect(await client.children("/")).toEqual([]);
+  await client.delete("/");
+  server.reapContainers();
+  await using root = await connect(server.connectString);
+  expect(await root.children("/team")).toEqual([]);
+});

@@ -50,7 +50,8 @@ export const createNodeOptions: OptionNames<CreateNodeOptions> = defineOptions(n
 export interface CreateOptions extends CreateNodeOptions, CallOptions {
   /**
    * Creates missing ancestors as persistent znodes with the same ACL, or as containers with `"container"`. A client
-   * that leaves many such containers empty deletes them itself, a few seconds after their last use. Default false.
+   * that leaves many such containers empty deletes them itself, a few seconds after their last use. A missing chroot
+   * is always created as a persistent znode. Default false.
    */
   readonly parents?: boolean | "container" | undefined;
   /**
@@ -188,10 +189,8 @@ export async function createContainerOrPersistent(
   const request = { path: serverPath, data: executor.noData, acl };
   const send = (): Promise<Reply<"createContainer">> =>
     executor.call({ ...request, op: "createContainer", flags: CreateMode.container }, "write", options);
-  // The client never deletes its chroot or the chroot's ancestors.
-  const containers = serverPath.length > executor.chroot.prefix.length ? executor.containers : undefined;
   try {
-    await (containers?.create(serverPath, send) ?? send());
+    await (executor.containers?.create(serverPath, send) ?? send());
   } catch (error) {
     if (!(error instanceof UnsupportedError)) throw error;
     await executor.call({ ...request, op: "create2", flags: CreateMode.persistent }, "write", options);

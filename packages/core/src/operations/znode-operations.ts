@@ -155,10 +155,12 @@ export abstract class ZnodeOperations implements BasicOperations {
         await callOptions[beforeLateWrite]?.();
         const { acl } = operation;
         const request = { op: "create2", data: this.executor.noData, flags: CreateMode.persistent } as const;
-        const missing = ancestors(withServerPath(operation, this.executor.chroot).path);
+        const { chroot } = this.executor;
+        const missing = ancestors(withServerPath(operation, chroot).path);
         // Loop, because the server may delete empty containers before the next attempt.
         denied = await createParents(missing, (path) =>
-          parents === "container"
+          // The chroot is persistent: without it, every plain create() of this client would fail.
+          parents === "container" && path.length > chroot.prefix.length
             ? createContainerOrPersistent(this.executor, path, acl, callOptions)
             : this.executor.call({ ...request, path, acl }, "write", callOptions),
         );
