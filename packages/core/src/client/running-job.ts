@@ -1,4 +1,5 @@
 import { AsyncLocalStorage } from "node:async_hooks";
+import { noop } from "../runtime/noop.ts";
 import { sharedState } from "../runtime/realm.ts";
 
 const context = sharedState("running-jobs", () => new AsyncLocalStorage<readonly RunningJob[]>());
@@ -37,6 +38,14 @@ export class RunningJob {
     return () => {
       for (const job of jobs) job.#listeners?.delete(check);
     };
+  }
+
+  /**
+   * Call it before the `await` after which `enter()` is called. Before Node.js 24, promises get contexts only after the
+   * first use of an AsyncLocalStorage. All earlier promises share one, so `enter()` would affect unrelated tasks.
+   */
+  static enableContexts(): void {
+    context.run([], noop);
   }
 
   /** Calls `callback` as the job's code. */

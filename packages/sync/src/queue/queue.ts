@@ -195,6 +195,7 @@ export class Queue<Value = unknown, Input = Value> {
    */
   consume(options: ConsumeOptions = {}): AsyncIterableIterator<QueueItem<Value>, void, undefined> {
     checkOptions(options, callOptionNames, { op: "consume", path: this.path });
+    RunningJob.enableContexts();
     let job: RunningJob | undefined;
     const drain = drainOf(this.#client);
     const items = drain.iterate(`queue ${this.path}`, options.signal, (signal) =>
