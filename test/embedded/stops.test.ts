@@ -329,6 +329,34 @@ describe.for([
   );
 });
 
+describe.for(["leaderLatch.run()", "shards.run()"] as const)("after a drain, %s", (name) => {
+  const failed = expect.stringContaining("failed after it was asked to stop");
+  const abandoned = expect.stringContaining("did not stop within");
+  const write: Work = (held) => held.transaction().set("/missing", "").commit();
+
+  test.for<[string, (held: Held, client: Client) => Promise<unknown>, unknown[]]>([
+    ["warns of a final write that fails", write, [failed]],
+    [
+      "warns of a write after drainTimeoutMs",
+      (held) => sleep(drainTimeoutMs + 1_000).then(() => write(held)),
+      [abandoned, failed],
+    ],
+    ["does not warn of the signal's reason", async ({ signal }) => signal.throwIfAborted(), []],
+    ["does not warn of a request that the signal aborts", ({ signal }, client) => client.get("/", { signal }), []],
+  ])("%s", ([, lastStep, expected]) =>
+    virtual(async ({ open, warnings }) => {
+      const client = await open();
+      const work: Work = (held) => {
+        void client.drain();
+        return until(() => held.signal.aborted).then(() => lastStep(held, client));
+      };
+      await recipes[name].run(client, "/work", work, {});
+      await sleep(2_000);
+      expect(warnings).toEqual(expected);
+    })(),
+  );
+});
+
 describe.for(table.filter(({ isDone }) => isDone))("while a job of $name runs", (job) => {
   /** Resolves when the job has started. It takes five seconds. */
   const startJob = async (client: Client, onStart = (): void => {}): Promise<void> => {

@@ -16,6 +16,7 @@ import {
   defineOptions,
   drainOf,
   invalidArgument,
+  logLateError,
   type OptionNames,
   onceAborted,
   resolveDrainTimeoutMs,
@@ -150,7 +151,7 @@ export class LeaderLatch {
   /**
    * Runs `callback` as the leader, and resigns afterwards. Resolves with the callback's result if it returns during its
    * term. If the term is lost or resigned earlier, `term.signal` aborts. `run()` then waits for the callback, discards
-   * its result or error, and calls it again in the next term.
+   * its result, logs its error, and calls it again in the next term.
    *
    * An abort of `signal` aborts `term.signal`. The lease stays valid until the callback has ended, or for at most
    * `drainTimeoutMs`. Then the latch resigns, and the call rejects with AbortedError.
@@ -249,13 +250,12 @@ export class LeaderLatch {
       const abandoned = new Promise<void>((resolve) => {
         abandon = resolve;
       });
-      try {
-        const result = await Promise.race([callback(term), abandoned]);
-        if (!term.isLost) return { result: result as T };
-      } catch (error) {
+      const running = (async () => callback(term))().catch((error: unknown) => {
         if (!term.isLost) throw error;
-        this.#client.logger.debug(`${this.#subject}: the callback failed after its term had ended`, { error });
-      }
+        logLateError(error, term.signal, this.#subject, this.#client.logger);
+      });
+      const result = await Promise.race([running, abandoned]);
+      if (!term.isLost) return { result: result as T };
     }
     return undefined;
   }

@@ -3,6 +3,7 @@ import {
   type BackoffOptions,
   backoffMs,
   joinPath,
+  logLateError,
   type NodeLease,
   onceAborted,
   pause,
@@ -120,23 +121,20 @@ async function acquireShard(job: Job, session: Session, id: number, stop: AbortS
 /** Runs the callback, and resolves when the lease must be released. */
 async function runCallback(job: Job, shard: HeldShard): Promise<void> {
   const { client, path, callback, restartBackoff, drainTimeoutMs, onFailure } = job;
+  const subject = `shard ${shard.id} of ${path}`;
   const ended = new AbortController();
   const run = async (): Promise<void> => {
     try {
       await (restartBackoff === undefined ? callback(shard) : runWithRestarts(job, shard, restartBackoff));
     } catch (error) {
       if (shard.isHeld && !shard.signal.aborted) onFailure(error);
-      else
-        client.logger.debug(`the callback of shard ${shard.id} of ${path} failed after it was asked to stop`, {
-          error,
-        });
+      else logLateError(error, shard.signal, subject, client.logger);
     }
     ended.abort();
   };
   void run();
   // Wait even if the callback has already returned: releasing the shard would only run it again.
   await untilAborted(shard.signal);
-  const subject = `shard ${shard.id} of ${path}`;
   await waitForCallback({ ended: ended.signal, drainTimeoutMs, subject, logger: client.logger, ref: true });
 }
 

@@ -9,6 +9,7 @@ import { checkNumber } from "../arguments/ranges.ts";
 import { onceAborted } from "../async/abort.ts";
 import type { ErrorContext } from "../async/deadline.ts";
 import type { Logger } from "../diagnostics/logger.ts";
+import { LeaseLostError } from "../errors/client-errors.ts";
 import { clampDelay, timers } from "../time/timers.ts";
 
 /** @throws InvalidArgumentError */
@@ -46,4 +47,24 @@ export function waitForCallback({ ended, drainTimeoutMs, subject, logger, ref }:
       resolve(true);
     });
   });
+}
+
+/**
+ * Logs the error of a callback that was asked to stop or has lost its lease. No caller receives that error, although it
+ * may mean that the final write has failed.
+ */
+export function logLateError(error: unknown, signal: AbortSignal, subject: string, logger: Logger): void {
+  // After a blocked event loop, `assertHeld()` reports the loss before the signal does.
+  const isStop = signal.aborted ? isCancellation(error, signal) : error instanceof LeaseLostError;
+  logger[isStop ? "debug" : "warn"](`the callback of ${subject} failed after it was asked to stop`, { error });
+}
+
+/** Whether a callback threw this value because `signal` aborted. */
+export function isCancellation(error: unknown, signal: AbortSignal): boolean {
+  try {
+    const { name, cause } = Object(error) as Partial<Error>;
+    return error === signal.reason || cause === signal.reason || name === "AbortError" || name === "AbortedError";
+  } catch {
+    return false;
+  }
 }
