@@ -72,6 +72,7 @@ export { NodeLease, type NodeLeaseOptions } from "./recipe/lease/node-lease.ts";
 export {
   acquireWithin,
   detachRunTimeout,
+  hasTimedOut,
   inheritRunTimeout,
   runWithTimeout,
   untilGraceEnds,

@@ -4,6 +4,7 @@ import {
   checkSequence,
   confirmSession,
   defineCallOptions,
+  hasTimedOut,
   joinPath,
   type LeasedResource,
   LinkedQueue,
@@ -302,8 +303,9 @@ export class OwnedHolds {
   readonly #holds = new Map<unknown, LinkedQueue<SessionHold>>();
   readonly #byLease = new WeakMap<NodeLease, SessionHold>();
 
+  /** Ignores a hold that only remains so that its callback can stop after `runTimeoutMs`. */
   of(owner: unknown): SessionHold | undefined {
-    return this.#holds.get(owner)?.first;
+    return this.#holds.get(owner)?.find(({ lease }) => !hasTimedOut(lease));
   }
 
   /** Keeps the hold until it is lost or removed. */

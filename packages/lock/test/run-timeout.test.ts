@@ -2,7 +2,7 @@ import { type Client, InvalidArgumentError, type Lease } from "@quorate/core";
 import { describe, expect, it, vi } from "vitest";
 import { trackSettled } from "../../../test/support/fake/turns.ts";
 import type { ZnodeTree } from "../../../test/support/fake/znode-tree.ts";
-import { type Lock, MultiLock, Mutex, ReadWriteLock, Semaphore } from "../src/index.ts";
+import { type Lock, MultiLock, Mutex, ReadWriteLock, runAsOwner, Semaphore } from "../src/index.ts";
 import { acquired, type Contender, mutexOf, serveAll } from "./support/contender.ts";
 import { withThreeContenders } from "./support/three-contenders.ts";
 
@@ -294,3 +294,54 @@ it("the read lease of downgrade() ends with the writer's runTimeoutMs", async ()
   await advance(graceMs());
   expect(holders()).toEqual([]);
 });
+
+describe.each<[string, (client: Client) => Lock]>([
+  ["Mutex", (client) => new Mutex(client, "/l", { reentrant: true })],
+  ["Mutex with handOffs", (client) => new Mutex(client, "/l", { reentrant: true, handOffs: 4 })],
+  ["write lock", (client) => new ReadWriteLock(client, "/l").write],
+])("after runTimeoutMs, a retry by the owner of a %s", (_, create) => {
+  it.each<[string, (lock: Lock) => unknown]>([
+    ["a hung callback", hang],
+    ["a nested hold", (lock) => lock.acquire().then(hang)],
+    ["a nested run() with a longer timeout", (lock) => lock.run(hang, { runTimeoutMs: 2 * runTimeoutMs })],
+  ])("waits for the release of %s, and gets a higher token", (_what, work) =>
+    runAsOwner("job", async () => {
+      const lock = create(a.client);
+      const { fencingToken } = (await start(lock, () => work(lock))).lease;
+      await advance(runTimeoutMs);
+      const tried = lock.tryAcquire();
+      await serveAll(a);
+      expect(await tried).toBeUndefined();
+      const retry = vi.fn((lease: Lease) => lease.fencingToken);
+      const retrying = lock.run(retry);
+      await advance(graceMs() - 1);
+      expect(retry).not.toHaveBeenCalled();
+      await advance(1);
+      expect(await retrying).toBeGreaterThan(fencingToken);
+    }),
+  );
+
+  it("enters another hold of that owner instead of waiting for it", () =>
+    runAsOwner("job", async () => {
+      const lock = create(a.client);
+      const [outer] = await Promise.all([lock.acquire(), serveAll(a)]);
+      await start(lock);
+      await advance(runTimeoutMs);
+      const [retry] = await Promise.all([lock.tryAcquire(), serveAll(a)]);
+      expect(retry?.fencingToken).toBe(outer.fencingToken);
+    }));
+});
+
+it.each([
+  ["write", "read", false],
+  ["read", "write", false],
+  ["read", "read", true],
+] as const)("after the runTimeoutMs of a %s lock, its owner gets the %s lock: %s", (first, second, isFree) =>
+  runAsOwner("job", async () => {
+    const lock = new ReadWriteLock(a.client, "/l");
+    await start<Lease>(lock[first]);
+    await advance(runTimeoutMs);
+    const [lease] = await Promise.all([lock[second].tryAcquire(), serveAll(a)]);
+    expect(lease !== undefined).toBe(isFree);
+  }),
+);

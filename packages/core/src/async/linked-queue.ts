@@ -21,6 +21,12 @@ export class LinkedQueue<T> {
     return this.#head?.value;
   }
 
+  find(predicate: (value: T) => boolean): T | undefined {
+    let link = this.#head;
+    while (link !== undefined && !predicate(link.value)) link = link.next;
+    return link?.value;
+  }
+
   /** A value that is queued already keeps its position. */
   add(value: T): void {
     if (this.#links.has(value)) return;

@@ -1,5 +1,5 @@
 import type { Lease } from "@quorate/core";
-import { timers, WaiterQueue } from "@quorate/core/internal";
+import { hasTimedOut, LinkedQueue, timers, WaiterQueue } from "@quorate/core/internal";
 import type { OwnerScope } from "../owner.ts";
 import type { Acquirer } from "./layers.ts";
 import { LeaseHandle } from "./lease-handle.ts";
@@ -14,7 +14,7 @@ export function withReentrancy(inner: Acquirer, owners: OwnerScope): Acquirer {
   };
 }
 
-/** The holds on one lock, by owner. Each owner has at most one hold, however often it acquires the lock. */
+/** The holds on one lock, by owner. An owner enters its latest hold, however often it acquires the lock. */
 export class ReentrantHolds {
   readonly #holds = new Map<unknown, SharedHold>();
   /** For each owner with an acquisition in flight, whether it is a blocking one. */
@@ -41,7 +41,7 @@ export class ReentrantHolds {
       await this.#waitForAcquisition(owner, signal);
     }
     const entered = this.#holds.get(owner);
-    if (entered?.isHeld === true) {
+    if (entered?.canEnter === true) {
       this.#wake(owner, "all");
       return entered.enter();
     }
@@ -87,27 +87,29 @@ export class ReentrantHolds {
 class SharedHold {
   readonly #lease: Lease;
   readonly #onEnd: () => void;
-  #entered = 0;
-  #isReleased = false;
+  readonly #handles = new LinkedQueue<Lease>();
 
   constructor(lease: Lease, onEnd: () => void) {
     this.#lease = lease;
     this.#onEnd = onEnd;
   }
 
-  get isHeld(): boolean {
-    return !this.#isReleased && timers.performance.now() < this.#lease.validUntil;
+  /** False if the lock is lost, or is only held so that callbacks can stop after their `runTimeoutMs`. */
+  get canEnter(): boolean {
+    const usable = this.#handles.find((handle) => !hasTimedOut(handle));
+    return usable !== undefined && timers.performance.now() < this.#lease.validUntil;
   }
 
   enter(): Lease {
-    this.#entered++;
-    return new LeaseHandle(this.#lease, () => this.#leave());
+    const handle: Lease = new LeaseHandle(this.#lease, () => this.#leave(handle));
+    this.#handles.add(handle);
+    return handle;
   }
 
   /** @returns whether this was the last handle */
-  #leave(): boolean {
-    if (--this.#entered > 0) return false;
-    this.#isReleased = true;
+  #leave(handle: Lease): boolean {
+    this.#handles.delete(handle);
+    if (this.#handles.size > 0) return false;
     this.#onEnd();
     return true;
   }

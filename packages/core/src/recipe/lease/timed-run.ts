@@ -103,6 +103,13 @@ export function untilGraceEnds<T>(lease: Lease, running: Promise<T> | T): Promis
   return lease instanceof TimedLease ? lease.untilGraceEnds(running) : running;
 }
 
+/** Whether the `runTimeoutMs` under which a granted lease is used has passed. Its owner must not enter it again. */
+export function hasTimedOut(lease: Lease): boolean {
+  return timedViews.get(lease)?.hasTimedOut ?? false;
+}
+
+const timedViews = new WeakMap<Lease, TimedLease>();
+
 /** The state that the leases of one run share. */
 class TimedRun {
   readonly path: string;
@@ -169,6 +176,7 @@ class TimedLease implements Lease {
     // The callback's own signal reports the timeout even after an early release.
     if (role === "nested") this.#cleanups.push(unfollow);
     if (role !== "view") {
+      timedViews.set(lease, this);
       this.#endUse = run.addLease(this);
       this.#cleanups.push(this.#endUse);
       this.#cleanups.push(onceAborted(run.abandoned.signal, () => void this[Symbol.asyncDispose]()));
@@ -189,6 +197,10 @@ class TimedLease implements Lease {
 
   get validUntil(): number {
     return Math.min(this.#lease.validUntil, this.#run.deadline);
+  }
+
+  get hasTimedOut(): boolean {
+    return this.#run.hasExpired() || hasTimedOut(this);
   }
 
   assertHeld(): void {
