@@ -4,7 +4,7 @@ import type { ServiceInstance } from "../entry/service-instance.ts";
 import { InstanceStats } from "./ejection.ts";
 import type { InstanceFilter } from "./filter.ts";
 import { cacheKeyOf, matchesFilter } from "./filter.ts";
-import { isSticky, narrowingOf, type PickContext, type Strategy } from "./strategies.ts";
+import { eligibleFor, isSticky, narrowingOf, type PickContext, type Strategy } from "./strategies.ts";
 import type { WarmUp } from "./warm-up.ts";
 
 export interface PickOptions<Payload = unknown> {
@@ -101,9 +101,12 @@ export class Picker<Payload> {
     const { strategy, records, logger, random } = this.#options;
     const context = this.#context(key);
     const ejected = records.ejected(enabled.paths, timers.performance.now());
-    let candidates = this.#matching(this.#without(enabled.instances, ejected), filter, context);
+    // From a part of the view, `weighted()` cannot tell whether all weights are 0.
+    const isPartial = ejected.size > 0 || filter !== undefined;
+    const eligible = isPartial ? eligibleFor(strategy, enabled.instances) : enabled.instances;
+    let candidates = this.#matching(this.#without(eligible, ejected), filter, context);
     // An instance that may fail is better than none.
-    if (candidates.length === 0 && ejected.size > 0) candidates = this.#matching(enabled.instances, filter, context);
+    if (candidates.length === 0 && ejected.size > 0) candidates = this.#matching(eligible, filter, context);
     if (candidates.length === 0) return undefined;
     const any = (): number => Math.floor(random.float() * candidates.length);
     return candidates[guarded(logger, "the strategy", () => strategy(candidates, context), any)];

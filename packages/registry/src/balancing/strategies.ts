@@ -106,9 +106,10 @@ class PickQueue {
 }
 
 /**
- * Picks at random, in proportion to each instance's weight. A weight that is not a positive number counts as 0. If all
- * weights are 0, all instances are equally likely. Weights may change at any time: each pick rereads up to 32 of them,
- * in rotation.
+ * Picks at random, in proportion to each instance's weight. A weight that is not a positive number counts as 0. An
+ * instance with weight 0 is not picked while an enabled instance of the view has a positive weight, even an ejected one
+ * or one that the pick's filter rejects. If all weights are 0, all instances are equally likely. Weights may change at
+ * any time: picks reread them in rotation, 32 at a time.
  *
  * @param weightOf such as `({ payload }) => payload.weight`
  */
@@ -116,13 +117,32 @@ export function weighted<Payload = unknown>(
   weightOf: (instance: ServiceInstance<Payload>) => number,
 ): Strategy<Payload> {
   const trees = new WeakMap<readonly ServiceInstance<Payload>[], SumTree<Payload>>();
-  const choose: Strategy<Payload> = (candidates, { random }) => {
+  const treeOf = (candidates: readonly ServiceInstance<Payload>[]): SumTree<Payload> => {
     let known = trees.get(candidates);
     if (known === undefined) trees.set(candidates, (known = new SumTree(candidates, weightOf)));
     else known.refreshWeights();
-    return known.at(random.float());
+    return known;
   };
+  const choose: Strategy<Payload> = (candidates, { random }) => treeOf(candidates).at(random.float());
+  weightTrees.set(choose, treeOf as TreeOf);
   return withNarrowing(choose, toFirstMatch(drawRepeatedly(choose as Strategy)));
+}
+
+type TreeOf = (candidates: readonly ServiceInstance[]) => SumTree<unknown>;
+
+const weightTrees = new WeakMap<Strategy<never>, TreeOf>();
+
+/** The enabled instances that a strategy may pick, in the same array until they change. */
+export function eligibleFor<Payload>(
+  strategy: Strategy<Payload>,
+  enabled: readonly ServiceInstance<Payload>[],
+): readonly ServiceInstance<Payload>[] {
+  try {
+    return (weightTrees.get(strategy)?.(enabled).eligible() ?? enabled) as typeof enabled;
+  } catch {
+    // `weightOf` threw. The pick logs the error if it needs that instance's weight.
+    return enabled;
+  }
 }
 
 /** Draws repeatedly. Taking the first draw that passes a filter keeps the probabilities proportional to the weights. */
@@ -140,6 +160,7 @@ class SumTree<Payload> {
   readonly #sums: Float64Array;
   readonly #firstLeaf: number;
   #next = 0;
+  #eligible: readonly ServiceInstance<Payload>[] | undefined;
 
   constructor(
     candidates: readonly ServiceInstance<Payload>[],
@@ -163,9 +184,16 @@ class SumTree<Payload> {
       const weight = usable(this.#weightOf(this.#candidates[index] as ServiceInstance<Payload>));
       let node = this.#firstLeaf + index;
       if (this.#sums[node] === weight) continue;
+      if (this.#sums[node] === 0 || weight === 0) this.#eligible = undefined;
       this.#sums[node] = weight;
       while ((node >>= 1) > 0) this.#add(node);
     }
+  }
+
+  /** The candidates with a positive weight, or all if there is none. */
+  eligible(): readonly ServiceInstance<Payload>[] {
+    this.#eligible ??= this.#candidates.filter((_, index) => this.#sum(this.#firstLeaf + index) > 0);
+    return this.#eligible.length === 0 ? this.#candidates : this.#eligible;
   }
 
   /** @param fraction from 0 to 1 */

@@ -137,6 +137,43 @@ describe("pick() with many instances", () => {
   });
 });
 
+describe.each([4, 100])("pick() with weighted() and %i instances", (count) => {
+  /** The first instance is ejected. Instances after the given weights have weight 0. */
+  function picksOf(weights: number[]) {
+    const all = Array.from({ length: count }, (_, i) => instance(`${i}`, { payload: { zone: i < 2 ? "a" : "b" } }));
+    const pick = pickerOf<unknown>(
+      weighted(({ id }) => weights[Number(id)] ?? 0),
+      all,
+      1,
+    );
+    return (filter?: InstanceFilter) => [...new Set(Array.from({ length: 50 }, () => pick(filter)?.id))];
+  }
+
+  it("prefers an ejected instance to one with weight 0", () => {
+    for (const filter of [undefined, { zone: "a" }, () => true]) expect(picksOf([1])(filter)).toEqual(["0"]);
+    expect(picksOf([1, 0, 1])({ zone: "a" })).toEqual(["0"]);
+  });
+
+  it("returns undefined if the filter rejects all instances with a positive weight", () => {
+    expect(picksOf([1])({ zone: "b" })).toEqual([undefined]);
+    expect(picksOf([1])(({ id }) => id !== "0")).toEqual([undefined]);
+  });
+
+  it("skips an ejected instance if all weights are 0", () => {
+    expect(picksOf([])({ zone: "a" })).toEqual(["1"]);
+  });
+
+  it("picks an instance only while its changing weight is positive", () => {
+    const weights = [1, 0];
+    const picks = picksOf(weights);
+    for (const weight of [0, 1, 0]) {
+      weights[1] = weight;
+      picks();
+      expect(picks()).toEqual([weight === 0 ? "0" : "1"]);
+    }
+  });
+});
+
 describe("pick() when an application callback throws", () => {
   const failing = (): never => {
     throw new Error("broken");
