@@ -7,12 +7,14 @@ import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { createSecureContext } from "node:tls";
 import { connect } from "@quorate/core";
-import { ServiceRegistry } from "@quorate/registry";
+import { timers } from "@quorate/core/internal";
+import { ServiceRegistry, weighted } from "@quorate/registry";
 import { createDispatcher, type DispatcherOptions } from "@quorate/registry/undici";
 import * as undici from "undici";
 import { Agent, Client, RetryAgent, request, fetch as undiciFetch } from "undici";
 import { beforeEach, describe, expect, inject, onTestFinished, test, vi } from "vitest";
 import { certificateFor } from "../support/certificates.ts";
+import { refusingPort } from "../support/refusing-port.ts";
 
 let registry: ServiceRegistry;
 let ejections: string[];
@@ -139,6 +141,17 @@ test("run() ejects an instance if node:http rejects with an AbortError that a ti
   expect(ejections).toHaveLength(1);
 });
 
+test("a request that cannot connect is not retried on an instance with weight 0", async () => {
+  await serve((_, response) => void response.end("ok"));
+  await using down = await refusingPort();
+  await registry.register({ name: "orders", id: "down", address: "127.0.0.1", port: down.port });
+  const dispatcher = dispatcherOf({ strategy: weighted(({ id }) => (id === "down" ? 1 : 0)) });
+  // The first request ejects the instance.
+  for (let i = 0; i < 2; i++) {
+    await expect(request("http://orders.service/", { dispatcher })).rejects.toMatchObject({ code: "ECONNREFUSED" });
+  }
+});
+
 describe("TLS", async () => {
   const [orders, stock, address, host, both] = await Promise.all([
     certificateFor("orders.service"),
@@ -235,6 +248,70 @@ describe("TLS", async () => {
     const dispatcher = trusting({ connections: 2 });
     const results = Array.from({ length: 10 }, () => read(dispatcher).catch(() => "failed"));
     expect(await Promise.all(results)).toEqual(["failed", ...Array.from({ length: 9 }, () => "false")]);
+  });
+
+  /** Resets the connections with these numbers, counted from 1. */
+  function reset(server: Server, ...numbers: number[]): void {
+    let connections = 0;
+    server.on("connection", (socket) => void (numbers.includes(++connections) && socket.destroy()));
+  }
+  /** Sends concurrent requests, each on a new connection, and returns the codes of their errors. */
+  async function errorsOf(dispatcher: unknown, length: number): Promise<string[]> {
+    const results = await Promise.allSettled(Array.from({ length }, () => read(dispatcher, "orders", { reset: true })));
+    return results.flatMap((result) => (result.status === "rejected" ? [result.reason.code as string] : []));
+  }
+  /** Stops the monotonic clock, and returns a function that advances it. */
+  function stopClock(): (ms: number) => void {
+    let now = performance.now();
+    const spy = vi.spyOn(timers.performance, "now").mockImplementation(() => now);
+    onTestFinished(() => spy.mockRestore());
+    return (ms) => void (now += ms);
+  }
+
+  test.for([
+    ["the address", address],
+    ["the URL's name", orders],
+    ["both names", both],
+  ] as const)("a reset fails only its own request after a certificate for %s has worked", async ([, certificate]) => {
+    const server = await serveTls(certificate);
+    const dispatcher = trusting({ connections: 4 });
+    const name = await read(dispatcher, "orders", { reset: true });
+    reset(server, 1, 2);
+    expect(await errorsOf(dispatcher, 10)).toEqual(["ECONNRESET", "ECONNRESET"]);
+    expect(await read(dispatcher)).toBe(name);
+  });
+
+  test("keeps the name that has worked after an update of the payload", async () => {
+    const server = await serveTls(address, { names: [] });
+    const { port: sslPort } = server.address() as AddressInfo;
+    const registration = await registry.register({ name: "orders", address: "127.0.0.1", sslPort });
+    await using view = await registry.discover("orders");
+    const dispatcher = trusting();
+    await errorsOf(dispatcher, 1);
+    await registration.update({ payload: "new" });
+    await vi.waitUntil(() => view.instances[0]?.payload === "new", { timeout: 20_000 });
+    await new Promise(setImmediate);
+    reset(server, 2);
+    expect(await errorsOf(dispatcher, 1)).toEqual([]);
+  });
+
+  test("reports a reset of the first request's second handshake, and sends the other requests", async () => {
+    reset(await serveTls("RoundRobinPool" in undici ? address : orders), 2);
+    expect(await errorsOf(trusting({ connections: 4 }), 5)).toEqual(["ECONNRESET"]);
+  });
+
+  test("sends the other concurrent requests if the server resets the handshakes of the first two", async () => {
+    reset(await serveTls(address), 1, 2, 3, 4);
+    stopClock();
+    expect(await errorsOf(trusting({ connections: 2 }), 6)).toEqual(["ECONNRESET", "ECONNRESET"]);
+  });
+
+  test("rejects all concurrent requests after two of them if the server resets each handshake slowly", async () => {
+    const server = await serveTls(address);
+    const advance = stopClock();
+    reset(server, 1, 2, 3, 4);
+    server.on("connection", () => advance(600));
+    expect(await errorsOf(trusting(), 6)).toHaveLength(6);
   });
 
   test("rejects all concurrent requests after two of them have failed with the same error", async () => {

@@ -1,3 +1,4 @@
+import { timers } from "@quorate/core/internal";
 import type { Dispatcher } from "undici";
 import * as undici from "undici";
 import type { ServiceInstance } from "../entry/service-instance.ts";
@@ -10,8 +11,11 @@ import { isAbortOf, signalOf, WaitingRequests } from "./waiting-requests.ts";
  */
 const replacesStuckClients = "RoundRobinPool" in undici;
 
-/** The errors of a probe that also fail the requests that waited for it. Others must occur twice. */
+/** The errors of a probe that also fail the requests that waited for it. */
 const sharedErrors: ReadonlySet<unknown> = new Set(["ERR_TLS_CERT_ALTNAME_INVALID", "UND_ERR_CONNECT_TIMEOUT"]);
+
+/** How long requests keep waiting for their turn after a failed probe. Otherwise slow failures would add up. */
+const maxProbingMs = 1_000;
 
 /** A request to an instance over TLS. */
 export interface TlsRequest {
@@ -32,9 +36,16 @@ interface Probe {
   readonly outcome: Promise<Error | undefined>;
 }
 
+/** The first failed probe that a request waited for. */
+interface ProbeFailure {
+  readonly error: NodeJS.ErrnoException;
+  readonly at: number;
+}
+
 /**
  * Accepts a certificate for the URL's name or for the instance's address. A request can choose only one name to verify,
  * and the TLS options belong to the dispatcher that sends it. So a failed handshake is retried once with the other name.
+ * After a name has worked, that takes a certificate error.
  *
  * A pool with a connection limit can lose the requests in its queue when a handshake fails. So until an instance's name
  * is known, only one request at a time is passed to its origin.
@@ -46,12 +57,7 @@ export class ServerNames {
   readonly #probes = new Map<unknown, Probe>();
   readonly #waiting = new WaitingRequests();
 
-  /**
-   * If both handshakes fail, the request fails with the error for the URL's name.
-   *
-   * @param earlier the error of a probe that the request has already waited for
-   */
-  dispatch(tls: TlsRequest, earlier?: Error): void {
+  dispatch(tls: TlsRequest, earlier?: ProbeFailure): void {
     const { origin } = tls.request;
     const probe = this.#probes.get(origin);
     if (probe !== undefined) {
@@ -75,6 +81,13 @@ export class ServerNames {
     }
   }
 
+  /** Keeps the name that has worked, unless the entry now describes another server. */
+  onUpdate(before: ServiceInstance, after: ServiceInstance): void {
+    const isNamed = this.#isNamed.get(before);
+    const isSame = (["address", "sslPort", "registrationTimeUTC"] as const).every((key) => before[key] === after[key]);
+    if (isNamed !== undefined && isSame) this.#isNamed.set(after, isNamed);
+  }
+
   /** Resolves when no request waits for a probe. */
   async whenIdle(): Promise<void> {
     for (const { outcome } of this.#probes.values()) {
@@ -84,19 +97,17 @@ export class ServerNames {
     }
   }
 
-  /** One more probe follows a transient error. A probe for each request would add up the times of slow failures. */
-  #resume(tls: TlsRequest, probe: TlsRequest, error: Error | undefined, earlier: Error | undefined): void {
+  #resume(tls: TlsRequest, probe: TlsRequest, error: Error | undefined, earlier: ProbeFailure | undefined): void {
     if (error === undefined || tls.instance !== probe.instance || isCausedBy(probe.request, error)) {
       this.dispatch(tls, earlier);
     } else if (isShared(error, earlier)) tls.fail(error);
-    else if (earlier === undefined) this.dispatch(tls, error);
-    else this.#send(tls);
+    else this.dispatch(tls, earlier ?? { error, at: timers.performance.now() });
   }
 
   /** @param settled called when the request starts, and when it ends */
   #send({ instance, name, request, handler, dispatch, fail }: TlsRequest, settled?: (error?: Error) => void): void {
+    const known = this.#isNamed.get(instance);
     const giveUp = (error: Error): void => {
-      this.#isNamed.delete(instance);
       settled?.(error);
       fail(error);
     };
@@ -109,6 +120,7 @@ export class ServerNames {
         ended: ({ error }) => settled?.(error),
         failedEarly: (error) => {
           if (!mayBeHandshakeError(error) || isAbortOf(request, error) || isDestroyed(request.body)) return false;
+          if (isNamed === known && isInterrupted(error)) return false;
           // undici is still emptying the queue of the failed connection.
           queueMicrotask(() => onFailure(error));
           return true;
@@ -121,8 +133,13 @@ export class ServerNames {
         giveUp(error as Error);
       }
     };
-    const isNamed = this.#isNamed.get(instance) ?? replacesStuckClients;
-    attempt(isNamed, (first) => attempt(!isNamed, (second) => giveUp(isNamed ? first : second)));
+    const isNamed = known ?? replacesStuckClients;
+    attempt(isNamed, (first) =>
+      attempt(!isNamed, (second) => {
+        this.#isNamed.delete(instance);
+        giveUp(isNamed ? errorToReport(first, second) : errorToReport(second, first));
+      }),
+    );
   }
 }
 
@@ -147,14 +164,35 @@ function mayBeHandshakeError(error: Error): boolean {
   return !String(code).startsWith("UND_ERR_");
 }
 
+/** Whether the code is that of a system error, such as `ECONNRESET`. */
+function isSocketError({ code }: NodeJS.ErrnoException): boolean {
+  return /^E[A-Z]+$/.test(String(code));
+}
+
+/** Whether a handshake failed for another reason than a certificate that the client rejects or the server lacks. */
+function isInterrupted(error: NodeJS.ErrnoException): boolean {
+  const isProtocolError = /^ERR_SSL_(?!.*UNRECOGNIZED_NAME)/.test(String(error.code));
+  return mayBeHandshakeError(error) && (isSocketError(error) || isProtocolError);
+}
+
+/** A certificate need not have the URL's name, so that error must not hide a reset of the other handshake. */
+function errorToReport(forName: NodeJS.ErrnoException, forAddress: Error): Error {
+  const isMismatch = forName.code === undefined || /ALTNAME_INVALID|UNRECOGNIZED_NAME/.test(forName.code);
+  return isMismatch && isSocketError(forAddress) ? forAddress : forName;
+}
+
 /** Whether the error says nothing about the instance. */
 function isCausedBy(request: Dispatcher.DispatchOptions, error: NodeJS.ErrnoException): boolean {
   return isAbortOf(request, error) || error.code === "UND_ERR_INVALID_ARG" || error.code === "UND_ERR_NOT_SUPPORTED";
 }
 
-/** An error without a code may come from an interceptor, and apply to only one request. */
-function isShared({ code }: NodeJS.ErrnoException, earlier: NodeJS.ErrnoException | undefined): boolean {
-  return sharedErrors.has(code) || (code !== undefined && code === earlier?.code);
+/** Whether a probe's error also fails a request that waited for it. */
+function isShared(error: NodeJS.ErrnoException, earlier: ProbeFailure | undefined): boolean {
+  if (sharedErrors.has(error.code)) return true;
+  if (earlier === undefined) return false;
+  // An error without a code may come from an interceptor, and apply to only one request.
+  const isPermanent = error.code !== undefined && error.code === earlier.error.code && !isInterrupted(error);
+  return isPermanent || timers.performance.now() - earlier.at > maxProbingMs;
 }
 
 /** undici does not read a stream before the handshake has ended, but the stream can fail by itself. */

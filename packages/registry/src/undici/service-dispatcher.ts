@@ -158,6 +158,7 @@ export class ServiceDispatcher extends Dispatcher implements AsyncDisposable {
   #onReplaced(instance: ServiceInstance, successor: ServiceInstance | undefined): void {
     const remaining = successor === undefined ? [] : originsOf(successor);
     for (const origin of originsOf(instance)) if (!remaining.includes(origin)) this.#pools.onDeparture(origin);
+    if (successor !== undefined) this.#serverNames.onUpdate(instance, successor);
   }
 
   #passThrough(origin: URL, request: Dispatcher.DispatchOptions, handler: Handler): boolean {
