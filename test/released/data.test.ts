@@ -27,6 +27,7 @@ const formats = {
   1: join(import.meta.dirname, "data"),
   2: join(import.meta.dirname, "data/format-2"),
   3: join(import.meta.dirname, "data/format-3"),
+  4: join(import.meta.dirname, "data/format-4"),
 };
 let server: EmbeddedServer;
 let client: Client;
@@ -102,7 +103,7 @@ describe.for(Object.entries(formats))("format %s", ([, data]) => {
     expect(await config.history()).toHaveLength(4);
   });
 
-  test("configurations open from stored snapshot files while no server is reachable", async () => {
+  test.for(["", "/app"])("configurations open from stored snapshot files with the chroot %j", async (chroot) => {
     const directory = await mkdtemp(join(tmpdir(), "quorate-released-"));
     try {
       const [snapshotFile, treeFile] = [join(directory, "config.snapshot"), join(directory, "tree.snapshot")];
@@ -110,7 +111,7 @@ describe.for(Object.entries(formats))("format %s", ([, data]) => {
       await copyFile(join(data, "tree.snapshot"), treeFile);
       await using away = await EmbeddedServer.start();
       away.freeze();
-      await using cutOff = await connect(away.connectString, { waitForSession: false });
+      await using cutOff = await connect(away.connectString + chroot, { waitForSession: false });
       const soon = { snapshotAfterMs: 10 };
       await using config = await ConfigWatcher.open(cutOff, "/config/app", { ...soon, snapshotFile });
       expect(config.version).toMatchObject({ value: { poolSize: 4 }, stale: true, source: "snapshot" });
@@ -169,7 +170,7 @@ describe.for(Object.entries(formats))("format %s", ([, data]) => {
   });
 });
 
-describe.for([2, 3] as const)("format %s", (format) => {
+describe.for([2, 3, 4] as const)("format %s", (format) => {
   beforeEach(() => open(formats[format]));
 
   test("a schedule reads the stored history and catches up from the last stored run", async () => {
@@ -197,8 +198,8 @@ describe.for([2, 3] as const)("format %s", (format) => {
   });
 });
 
-describe("format 3", () => {
-  beforeEach(() => open(formats[3]));
+describe.for([3, 4] as const)("format %s", (format) => {
+  beforeEach(() => open(formats[format]));
 
   test("Queue reads stored keys and reasons, and frees the keys with the acks", async () => {
     const jobs = new Queue<string>(client, "/queues/keyed");
@@ -241,14 +242,14 @@ describe("format 3", () => {
     worker.assertHeld();
   });
 
-  test("discover() opens from a stored snapshot file while no server is reachable", async () => {
+  test.for(["", "/app"])("discover() opens from a stored snapshot file with the chroot %j", async (chroot) => {
     const directory = await mkdtemp(join(tmpdir(), "quorate-released-"));
     onTestFinished(() => rm(directory, { recursive: true }));
     const snapshotFile = join(directory, "orders.snapshot");
-    await copyFile(join(formats[3], "orders.snapshot"), snapshotFile);
+    await copyFile(join(formats[format], "orders.snapshot"), snapshotFile);
     await using away = await EmbeddedServer.start();
     away.freeze();
-    await using cutOff = await connect(away.connectString, { waitForSession: false });
+    await using cutOff = await connect(away.connectString + chroot, { waitForSession: false });
     await using orders = await new ServiceRegistry(cutOff).discover("orders", { snapshotFile, snapshotAfterMs: 10 });
     expect(orders.source).toBe("snapshot");
     expect(orders.instances.map(({ payload }) => payload)).toEqual(Array.from({ length: 4 }, () => ({ zone: "a" })));

@@ -85,6 +85,7 @@ export { confirmSession, readOnOneConnection, seenZxid, znodeExists } from "./re
 export { historyName, historyPathOf, isRevokedHolder, revokedHolderPrefix } from "./recipe/shared-layouts.ts";
 export {
   checkSnapshotOptions,
+  chrootOf,
   type Snapshot,
   type SnapshotBinding,
   type SnapshotNode,

@@ -2,6 +2,7 @@ import { type Client, InvalidArgumentError, type Logger, type RandomSource, syst
 import {
   checkClient,
   checkOptions,
+  chrootOf,
   cleanupTimeoutMs,
   defineCallOptions,
   defineOptions,
@@ -111,7 +112,12 @@ export class ServiceRegistry<Payload = unknown> implements AsyncDisposable {
     this.#options = options;
     this.#random = guardedRandom(random, client.logger);
     this.#caches = new SharedCaches(client, basePath);
-    this.#discovery = new Discovery({ logger: client.logger, random: this.#random, onInvalid: options.onInvalid });
+    this.#discovery = new Discovery({
+      chroot: chrootOf(client),
+      logger: client.logger,
+      random: this.#random,
+      onInvalid: options.onInvalid,
+    });
   }
 
   /** The client's logger. */

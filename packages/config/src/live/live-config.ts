@@ -1,5 +1,6 @@
 import { type Client, ClosedError, NoAuthError, type NodeCache, TimeoutError, type TreeCache } from "@quorate/core";
 import {
+  chrootOf,
   clampDelay,
   type DecodeResult,
   ErrorCode,
@@ -81,7 +82,8 @@ export class LiveConfig<Value, From extends Origin & { readonly version?: number
     this.#options = options;
     this.#staleness = new Staleness(options.client);
     this.events = new Listeners(options.client.logger);
-    const { snapshotFile, binding } = options;
+    const { snapshotFile } = options;
+    const binding = { ...options.binding, chroot: chrootOf(options.client) };
     this.#rounding = new RoundingWarner(options.client.logger, options.codec, binding.paths);
     this.#snapshotFile =
       snapshotFile === undefined

@@ -3,6 +3,7 @@ import { mkdir, open, readFile, rename, rm, stat as statOf } from "node:fs/promi
 import { basename, dirname, join, resolve } from "node:path";
 import { checkNumber, invalidArgument } from "../arguments/ranges.ts";
 import type { CachedNode } from "../cache/cached-node.ts";
+import type { Client } from "../client/client.ts";
 import type { CallTarget } from "../errors/client-errors.ts";
 import { systemRandom } from "../runtime/random.ts";
 import { wallClockMs } from "../time/clock.ts";
@@ -116,6 +117,13 @@ export interface SnapshotBinding {
   readonly kind: string;
   readonly paths: readonly string[];
   readonly codec: string;
+  /** `""` for none. Undefined in the files and the recipes of earlier releases, and then not compared. */
+  readonly chroot?: string | undefined;
+}
+
+/** The chroot for a {@link SnapshotBinding}, which is needed before there is a session. Undefined for a test double. */
+export function chrootOf(client: Client): string | undefined {
+  return client["executor"]?.chroot.prefix;
 }
 
 /** The znodes at one point in time; empty if there were none. */
@@ -188,7 +196,9 @@ function snapshotOf(format: string, binding: SnapshotBinding, text: string): Sna
     const { sha256, body } = parseJson(json, maxDecodedBytes) as { readonly sha256: unknown; readonly body: Body };
     if (body.format !== format) return "its format is not supported";
     if (sha256 !== digestOf(body)) return "it is corrupted";
-    const { kind, paths, codec } = body;
+    const { kind, paths, codec, chroot } = body;
+    if (chroot !== undefined && binding.chroot !== undefined && chroot !== binding.chroot)
+      return "it belongs to another chroot";
     if (kind !== binding.kind || JSON.stringify(paths) !== JSON.stringify(binding.paths))
       return "it belongs to another path";
     if (codec !== binding.codec) return "it was written with another codec";

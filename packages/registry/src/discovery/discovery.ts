@@ -47,6 +47,7 @@ export interface ServiceSource {
 }
 
 export interface DiscoveryOptions {
+  readonly chroot: string | undefined;
   readonly logger: Logger;
   readonly random: RandomSource;
   readonly onInvalid: ((entry: InvalidEntry) => void) | undefined;
@@ -94,7 +95,8 @@ export class Discovery {
     });
     const last =
       keepLastMs === 0 ? undefined : new LastInstances(keepLastMs, (node) => instanceIn(entries.of(node)), isKeyedById);
-    const snapshot = settings && new ViewSnapshot(settings, "service", path, logger, skipEmptySnapshot in options);
+    const snapshot =
+      settings && new ViewSnapshot(settings, "service", path, this.#options, skipEmptySnapshot in options);
     const shared = await openView({ open, last, snapshot, logger, signal, timeoutMs }, context);
     const service = new Service<Payload>({
       name,
@@ -118,7 +120,7 @@ export class Discovery {
     const context = { op: "services", path };
     const { signal, timeoutMs } = options;
     const settings = (options as { readonly [namesSnapshot]?: SnapshotSettings })[namesSnapshot];
-    const snapshot = settings && new ViewSnapshot(settings, "names", path, logger);
+    const snapshot = settings && new ViewSnapshot(settings, "names", path, this.#options);
     const shared = await openView({ open, last: undefined, snapshot, logger, signal, timeoutMs }, context);
     const names = new ServiceNames(shared, (closed) => this.#open.delete(closed));
     this.#open.add(names);

@@ -32,11 +32,17 @@ export class ViewSnapshot {
   /** Whether an empty view is not written. False once there is a file to keep up to date. */
   #skipsEmpty: boolean;
 
-  constructor(settings: SnapshotSettings, kind: "service" | "names", path: string, logger: Logger, skipsEmpty = false) {
+  constructor(
+    settings: SnapshotSettings,
+    kind: "service" | "names",
+    path: string,
+    { logger, chroot }: { readonly logger: Logger; readonly chroot?: string | undefined },
+    skipsEmpty = false,
+  ) {
     const { snapshotFile: file, snapshotAfterMs } = settings;
     this.afterMs = snapshotAfterMs;
     this.#skipsEmpty = skipsEmpty;
-    const binding = { kind, paths: [path], codec: "json" };
+    const binding = { kind, paths: [path], codec: "json", chroot };
     this.#file = new SnapshotStore(file, "quorate-registry-snapshot/1", binding, (message, cause) => {
       // A full disk fails every write.
       const isRepeated = this.error?.message === message;

@@ -10,6 +10,7 @@ import {
 import {
   checkClient,
   checkOptions,
+  chrootOf,
   cleanupTimeoutMs,
   defineCallOptions,
   defineOptions,
@@ -157,7 +158,12 @@ export class DubboRegistry implements AsyncDisposable {
     this.#selector = selectorOf(options, {}, context);
     // One watch on the root would report every provider and consumer of all interfaces.
     this.#caches = new SharedCaches(client);
-    this.#discovery = new Discovery({ logger, random: guardedRandom(random, logger), onInvalid });
+    this.#discovery = new Discovery({
+      chroot: chrootOf(client),
+      logger,
+      random: guardedRandom(random, logger),
+      onInvalid,
+    });
   }
 
   /** The client's logger. */
