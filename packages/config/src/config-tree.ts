@@ -6,13 +6,13 @@ import {
   checkOptions,
   describeType,
   describeValue,
-  Format,
   signalOptionNames,
   stoppable,
 } from "@quorate/core/internal";
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { type CodecName, loadCodec } from "./codecs.ts";
 import type { ConfigSnapshotError } from "./errors.ts";
+import { ConfigFormat } from "./instances.ts";
 import { type ConfigEvents, type InvalidConfig, Listeners } from "./live/events.ts";
 import { LiveConfig } from "./live/live-config.ts";
 import { type Published } from "./live/state.ts";
@@ -131,7 +131,9 @@ export class ConfigTree<Value = TreeValue> implements AsyncDisposable {
     if (options.default !== undefined && (typeof options.default !== "object" || options.default === null)) {
       throw new InvalidArgumentError(`default must be an object, got ${describeType(options.default)}`, context);
     }
-    const format = new Format<TreeValue>(await loadCodec(codec ?? "json", context), schema);
+    const format = new ConfigFormat<TreeValue>(await loadCodec(codec ?? "json", context), schema, {
+      recordsStates: true,
+    });
     const layout = springCloud === false ? nestedLayout : springLayout(client.logger, importOrder);
     const source = new TreeSource<TreeValue>(paths, format, layout, options.default, schema !== undefined);
     const live: LiveConfig<TreeValue, TreeOrigin> = new LiveConfig<TreeValue, TreeOrigin>({

@@ -4,7 +4,7 @@ import {
   checkClient,
   checkedSchema,
   checkOptions,
-  Format,
+  type Format,
   requireCapability,
   signalOptionNames,
 } from "@quorate/core/internal";
@@ -14,6 +14,7 @@ import { type CodecName, type CodecValue, loadCodec } from "./codecs.ts";
 import { ConfigInvalidError, type ConfigSnapshotError } from "./errors.ts";
 import { type KeptVersion, keptVersions } from "./history/kept-versions.ts";
 import { HistoryStore, type VersionReference } from "./history/store.ts";
+import { ConfigFormat } from "./instances.ts";
 import { type ConfigEvents, type InvalidConfig } from "./live/events.ts";
 import { LiveConfig } from "./live/live-config.ts";
 import {
@@ -99,7 +100,7 @@ export class ConfigWatcher<Value = unknown, Input = Value> implements AsyncDispo
     const schema = checkedSchema(options.schema, context);
     const codec = await loadCodec(options.codec ?? "json", context);
     const { author, acl, default: fallback } = options;
-    const format = new Format<unknown>(codec, schema);
+    const format = new ConfigFormat<unknown>(codec, schema);
     const typed = new TypedValue(client, path, {
       format,
       fallback,

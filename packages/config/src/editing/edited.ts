@@ -73,7 +73,7 @@ async function wantedDocument<Value>(
   if (!isSame(whole, partial)) {
     const ofPartial = await format.validate(partial);
     const isWanted = (value: unknown): boolean =>
-      isSame(value, next) || (ofWhole.kind === "value" && isSame(value, ofWhole.value));
+      isSame(value, next, "result") || (ofWhole.kind === "value" && isSame(value, ofWhole.value, "result"));
     if (ofPartial.kind === "value" && isWanted(ofPartial.value)) return { kind: "value", value: partial };
   }
   return ofWhole.kind === "invalid" ? ofWhole : { kind: "value", value: whole };

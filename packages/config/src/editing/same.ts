@@ -1,6 +1,6 @@
 import { types } from "node:util";
 import { isPlainObject } from "@quorate/core/internal";
-import { isEqual } from "../instances.ts";
+import { type Comparison, isEqual } from "../instances.ts";
 
 export type Members = Readonly<Record<string, unknown>>;
 
@@ -17,24 +17,28 @@ export function member(value: unknown, key: string): unknown {
  * Whether both values are written the same way in a document. A parser's date subclass equals a plain date, and a
  * bigint equals its number.
  */
-export function isSame(a: unknown, b: unknown): boolean {
-  return differenceOf(a, b) === undefined;
+export function isSame(a: unknown, b: unknown, comparison?: Comparison): boolean {
+  return differenceOf(a, b, comparison) === undefined;
 }
 
 /** The keys that lead to the first difference; undefined if there is none. */
-export function differenceOf(a: unknown, b: unknown): readonly PropertyKey[] | undefined {
+export function differenceOf(
+  a: unknown,
+  b: unknown,
+  comparison: Comparison = "draft",
+): readonly PropertyKey[] | undefined {
   // 0 and -0 are equal.
   if (a === b || Object.is(a, b)) return undefined;
   if (Array.isArray(a) && Array.isArray(b)) {
     for (let i = 0; i < Math.max(a.length, b.length); i++) {
-      const inner = i < a.length && i < b.length ? differenceOf(a[i], b[i]) : [];
+      const inner = i < a.length && i < b.length ? differenceOf(a[i], b[i], comparison) : [];
       if (inner !== undefined) return [i, ...inner];
     }
     return undefined;
   }
   if (isMap(a) && isMap(b)) {
     for (const key of Object.keys(a)) {
-      const inner = Object.hasOwn(b, key) ? differenceOf(a[key], b[key]) : [];
+      const inner = Object.hasOwn(b, key) ? differenceOf(a[key], b[key], comparison) : [];
       if (inner !== undefined) return [key, ...inner];
     }
     const added = Object.keys(b).find((key) => !Object.hasOwn(a, key));
@@ -43,8 +47,7 @@ export function differenceOf(a: unknown, b: unknown): readonly PropertyKey[] | u
   if (types.isDate(a) && types.isDate(b)) return Object.is(a.getTime(), b.getTime()) ? undefined : [];
   if (typeof a === "bigint" && typeof b === "number") return Number(a) === b ? undefined : [];
   if (typeof a === "number" && typeof b === "bigint") return Number(b) === a ? undefined : [];
-  // An instance that reveals nothing cannot be written to a document.
-  return typeof a === "object" && isEqual(a, b, "equal") ? undefined : [];
+  return typeof a === "object" && isEqual(a, b, comparison) ? undefined : [];
 }
 
 /** With more comparisons than this, a list is compared only from both ends. */

@@ -42,7 +42,7 @@ export function changesBetween(before: unknown, after: unknown): TreeChange[] {
   };
   const compare = (old: unknown, next: unknown): void => {
     if (!isObject(old) || !isObject(next)) {
-      if (!isEqual(old, next, "different")) add({ type: "changed", path: [...path], before: old, after: next });
+      if (!isEqual(old, next, "versions")) add({ type: "changed", path: [...path], before: old, after: next });
       return;
     }
     const added = Object.keys(next).filter((key) => !Object.hasOwn(old, key));

@@ -29,7 +29,7 @@ export async function planUpdate<Value>(
 > {
   const { value, isStored } = await typed.valueIn(node, "update");
   // Instances cannot be copied, so the draft gets its own from a second decoding.
-  const hasInstances = instancesIn(value).length > 0;
+  const hasInstances = instancesIn(value).size > 0;
   const source = hasInstances ? (withInstancesOf(value, (await typed.valueIn(node, "update")).value) as Value) : value;
   // Parts of a schema's output may belong to the schema, such as its defaults.
   const draft = syntax === undefined ? copyOf(source) : treeOf(source);
@@ -41,8 +41,8 @@ export async function planUpdate<Value>(
   const isKnown = isStored && node !== undefined;
   // Copies are equal even if the originals are from different realms. Editing in place makes its own comparison.
   const isSame = async (): Promise<boolean> => {
-    if (syntax !== undefined) return isEqual(next, value, "equal");
-    if (!isEqual(copyOf(next), copyOf(value), "equal")) return false;
+    if (syntax !== undefined) return isEqual(next, value, "draft");
+    if (!isEqual(copyOf(next), copyOf(value), "draft")) return false;
     // A custom codec may encode private fields that no comparison can see.
     return !hasInstances || isSameBytes(await bytesOf(typed, next), await bytesOf(typed, value));
   };

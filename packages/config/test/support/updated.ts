@@ -1,8 +1,9 @@
-import { Format, type Schema } from "@quorate/core/internal";
+import { type Schema } from "@quorate/core/internal";
 import { TypedValue } from "@quorate/core/recipe";
 import type { CodecName } from "../../src/codecs.ts";
 import { loadCodec } from "../../src/codecs.ts";
 import { ConfigInvalidError } from "../../src/errors.ts";
+import { ConfigFormat } from "../../src/instances.ts";
 import { planUpdate } from "../../src/watcher/plan-update.ts";
 
 // oxlint-disable-next-line typescript/no-explicit-any -- the tests mutate documents of any shape
@@ -20,7 +21,7 @@ export async function updatedBytes(
   schema?: Schema,
 ): Promise<Buffer | undefined> {
   const loaded = await loadCodec(codec, { op: "open", path: "/a" });
-  const format = new Format<unknown>(loaded, schema);
+  const format = new ConfigFormat<unknown>(loaded, schema);
   const typed = new TypedValue(undefined as never, "/a", { format, InvalidError: ConfigInvalidError });
   const stat = { version: 3 } as never;
   const planned = await planUpdate(typed, loaded.syntax, { data: Buffer.from(data), stat }, change);

@@ -1,0 +1,145 @@
+import { createRequire } from "node:module";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
+import * as z from "zod";
+import { ConfigTree, ConfigWatcher } from "../../src/index.ts";
+import { clientOf, startServer } from "../support/servers.ts";
+
+const { Range } = createRequire(import.meta.url)("semver") as { Range: new (text: string) => object };
+
+/** Fills a cache on first use, as luxon's DateTime does. */
+class Lazy {
+  readonly text: string;
+  cache: string | null = null;
+  constructor(text: string) {
+    this.text = text;
+  }
+  get range(): string {
+    return (this.cache ??= this.text);
+  }
+  toJSON(): string {
+    return this.text;
+  }
+}
+class Private {
+  readonly #text: string;
+  constructor(text: string) {
+    this.#text = text;
+  }
+  get range(): string {
+    return this.#text;
+  }
+}
+class PartlyPrivate extends Private {
+  readonly kind = "secret";
+}
+class Redacted extends Private {
+  toJSON(): string {
+    return "redacted";
+  }
+}
+
+type Parse = (text: string) => object;
+const schemaOf = (parse: Parse) => z.object({ limit: z.number(), item: z.string().transform(parse) });
+const use = (item: object): void => void Reflect.get(item, "range");
+
+async function watcherOf<Schema extends z.ZodType>(schema: Schema, document: unknown = { limit: 1, item: "1" }) {
+  const client = await clientOf(await startServer());
+  await client.create("/app", JSON.stringify(document));
+  const config = await ConfigWatcher.open(client, "/app", { schema });
+  onTestFinished(() => config.close());
+  const stored = async (): Promise<unknown> =>
+    JSON.parse(Buffer.from((await client.get("/app")).data ?? []).toString());
+  return { config, stored };
+}
+
+/** The keys that a tree reports after a change of `limit`, and then of `item`. */
+async function reportedKeys(schema: z.ZodType<object>, onItem: (item: object) => void = use): Promise<string[]> {
+  const client = await clientOf(await startServer());
+  await client.create("/app", '{"limit": 1, "item": "1"}');
+  await using tree = await ConfigTree.open(client, "/app", { schema });
+  const reported: string[] = [];
+  tree.on("change", ({ changes }) => reported.push(changes.map(({ path }) => path).join()));
+  for (const item of ["1", "2"]) {
+    for (const value of Object.values(tree.value)) onItem(Object(value) as object);
+    const { mzxid } = await client.set("/app", JSON.stringify({ limit: 2, item }));
+    await vi.waitUntil(() => tree.version.mzxid === mzxid, 30_000);
+  }
+  return reported;
+}
+
+describe.each<[string, Parse]>([
+  ["a semver Range", (text) => new Range(text)],
+  ["a lazy instance with toJSON()", (text) => new Lazy(text)],
+  ["an instance with public and private fields", (text) => new PartlyPrivate(text)],
+  ["an instance with a constant toJSON()", (text) => new Redacted(text)],
+  ["a URL", (text) => new URL(`http://a/${text}`)],
+  ["URLSearchParams", (text) => new URLSearchParams(text)],
+  ["a RegExp", (text) => new RegExp(text)],
+  ["a Date", (text) => new Date(Number(text))],
+  ["a Map of instances", (text) => new Map([["a", new Range(text)]])],
+  ["a Set", (text) => new Set(text)],
+  ["a Buffer", (text) => Buffer.from(text)],
+  ["a Float64Array", (text) => Float64Array.of(Number(text))],
+])("with %s that the application has used", (_, parse) => {
+  test("a tree reports the key only when it changes", async () => {
+    expect(await reportedKeys(schemaOf(parse))).toEqual(["limit", "item"]);
+  });
+
+  test("update() of another key preserves the stored text", async () => {
+    const { config, stored } = await watcherOf(schemaOf(parse));
+    await config.update((draft) => void draft.limit++);
+    await config.update((draft) => {
+      use(draft.item);
+      draft.limit++;
+    });
+    use(config.value.item);
+    await config.update(({ limit }) => ({ ...config.value, limit: limit + 1 }) as never);
+    expect(await stored()).toEqual({ limit: 4, item: "1" });
+  });
+});
+
+test.each([Range, Lazy, Private])("update() and a tree call no getter of %o", async (Class) => {
+  const getter = vi.spyOn(Class.prototype as { range: string }, "range", "get");
+  onTestFinished(() => getter.mockRestore());
+  const schema = schemaOf((text) => new Class(text));
+  await reportedKeys(schema, () => {});
+  await (await watcherOf(schema)).config.update((draft) => void draft.limit++);
+  expect(getter).not.toHaveBeenCalled();
+});
+
+test.each([
+  [Range, "limit"],
+  [PartlyPrivate, "limit,renamed"],
+])("a tree reports a change of %o under a key that the schema renames", async (Class, first) => {
+  const schema = schemaOf((text) => new Class(text)).transform(({ limit, item }) => ({ limit, renamed: item }));
+  expect(await reportedKeys(schema)).toEqual([first, "renamed"]);
+});
+
+test.each([Range, Private])("a tree reports a change of %o that the schema derives from another key", async (Class) => {
+  const schema = z.object({ limit: z.number() }).transform(({ limit }) => ({ item: new Class(String(limit)) }));
+  expect((await reportedKeys(schema))[0]).toBe("item");
+});
+
+test.each([Range, Private, PartlyPrivate])(
+  "update() rejects a new or moved %o, which has no toJSON()",
+  async (Class) => {
+    const { config } = await watcherOf(z.array(z.string().transform((text) => new Class(text))), ["1", "2"]);
+    const invalid = { code: "CONFIG_INVALID" };
+    await expect(config.update((draft) => void (draft[0] = new Class("3")))).rejects.toMatchObject(invalid);
+    await expect(config.update((draft) => void draft.reverse())).rejects.toMatchObject(invalid);
+  },
+);
+
+test("update() writes a field that the callback adds to an instance, even if toString() omits it", async () => {
+  class Endpoint {
+    port: number | undefined;
+    toString(): string {
+      return "endpoint";
+    }
+  }
+  const endpoint = z.object({ port: z.number().optional() }).transform((data) => Object.assign(new Endpoint(), data));
+  const schema = z.object({ endpoint, range: z.string().transform((text) => new Range(text)) });
+  const { config, stored } = await watcherOf(schema, { endpoint: {}, range: "1" });
+  await config.update((draft) => void (draft.endpoint.port = 80));
+  expect(await stored()).toEqual({ endpoint: { port: 80 }, range: "1" });
+});
