@@ -1,5 +1,5 @@
 import { BadVersionError, type Client, ClosedError, NoNodeError, type Znode } from "@quorate/core";
-import { type EncodedValue, ErrorCode, quorumRead, readBase, timers } from "@quorate/core/internal";
+import { type EncodedValue, ErrorCode, isSameWrite, quorumRead, readBase, timers } from "@quorate/core/internal";
 import { type CallOptions, TypedValue } from "@quorate/core/recipe";
 import type { Syntax } from "../editing/syntax.ts";
 import { ConfigInvalidError } from "../errors.ts";
@@ -46,10 +46,12 @@ export class ConfigWriter<Value, Input> {
     change: (draft: Value) => Input | void | Promise<Input | void>,
     options: CallOptions,
   ): Promise<ConfigVersion<Value>> {
-    const { typed, syntax } = this.#options;
-    return this.#change("update", options, async (node, write) => {
+    const { client, typed, syntax } = this.#options;
+    return this.#change("update", options, async (node, write, inner) => {
       const planned = await planUpdate(typed, syntax, node, change);
-      return planned.kind === "keep" ? planned : write(planned.written);
+      if (planned.kind === "write") return write(planned.written);
+      // Without a write, no version conflict reveals that the cached znode is out of date.
+      return isSameWrite(await client.exists(this.#path, inner), node?.stat) ? planned : undefined;
     });
   }
 

@@ -126,7 +126,7 @@ test.each([Range, Private, PartlyPrivate])(
     const { config } = await watcherOf(z.array(z.string().transform((text) => new Class(text))), ["1", "2"]);
     const invalid = { code: "CONFIG_INVALID" };
     await expect(config.update((draft) => void (draft[0] = new Class("3")))).rejects.toMatchObject(invalid);
-    await expect(config.update((draft) => void draft.reverse())).rejects.toMatchObject(invalid);
+    await expect(config.update((draft) => draft.toReversed() as never)).rejects.toMatchObject(invalid);
   },
 );
 
