@@ -1,6 +1,5 @@
 import { backoffMs } from "../retry/backoff.ts";
 import type { RandomSource } from "../runtime/random.ts";
-import { failoverMs } from "./heartbeat.ts";
 import type { Candidate, ServerList } from "./server-list.ts";
 
 /** The timing of one reconnect, derived from the time available. */
@@ -31,27 +30,15 @@ export function paceOf(remainingMs: number, addresses: number): Pace {
 }
 
 /**
- * A period of short attempts, for an address that may be a load balancer. If one of its servers is silent, each new
- * connection is another chance to reach a healthy one.
+ * The moments at which three quick attempts end. An unresponsive address may be a load balancer with one silent server,
+ * and then each new connection is another chance to reach a healthy one. It may also be a slow server, so the burst
+ * normally takes less than 200 ms, and never more than half of the remaining time.
+ *
+ * @param latencyMs the lowest latency so far; no shorter attempt can succeed
  */
-export interface Burst {
-  /** The `performance.now()` at which it starts and ends. */
-  readonly from: number;
-  readonly until: number;
-  /** The time for the first attempt. */
-  readonly firstTurnMs: number;
-}
-
-/**
- * A burst is a last resort, because it drops a slow server as if it were silent. It starts when only the time for a
- * failover remains, and leaves about half of that time to its last attempt. Its seven attempts all reach the one
- * silent server of three in 0.05% of reconnects. Each lasts longer than the one before, so that a server that is far
- * away, or busy with the other clients of the silent one, still gets several chances.
- */
-export function burstOf(now: number, remainingMs: number): Burst {
-  const lastMs = Math.min(remainingMs, failoverMs);
-  const from = now + remainingMs - lastMs;
-  return { from, until: from + lastMs * 0.4, firstTurnMs: lastMs / 80 };
+export function burstOf(now: number, remainingMs: number, latencyMs: number): number[] {
+  const turnMs = Math.max(Math.min(60, remainingMs / 20), 1.25 * latencyMs);
+  return [turnMs, 2 * turnMs, 3 * turnMs].filter((ms) => ms <= remainingMs / 2).map((ms) => now + ms);
 }
 
 /** The facts about the current attempts that the next step depends on. */
@@ -60,8 +47,6 @@ export interface AttemptStatus {
   readonly isReady: boolean;
   /** The `performance.now()` at which the next ConnectRequest may be sent; -Infinity if none is outstanding. */
   readonly turnEndsAt: number;
-  /** Whether any attempt is in flight. */
-  readonly isBusy?: boolean;
   isInFlight(candidate: Candidate): boolean;
 }
 
@@ -79,7 +64,7 @@ export class ReconnectPlan {
   readonly #servers: ServerList;
   readonly #random: RandomSource;
   #pace: Pace = paceOf(0, 1);
-  #burst: Burst | undefined;
+  #scheduledRounds: readonly number[] = [];
   #sessionTimeoutMs = 0;
   #nextConnectAt = Number.NEGATIVE_INFINITY;
   #isRoundOver = false;
@@ -94,36 +79,43 @@ export class ReconnectPlan {
     return this.#pace;
   }
 
-  /** The time for an attempt that started at `since` if a burst limits it, and otherwise Infinity. */
-  burstTurnMs(now: number, since: number = now): number {
-    const burst = this.#burst;
-    if (burst === undefined || now < burst.from || since >= burst.until) return Number.POSITIVE_INFINITY;
-    return burst.firstTurnMs + 0.5 * Math.max(0, since - burst.from);
-  }
-
   /** Starts a reconnect. The session timeout limits the backoff between rounds. */
-  begin(now: number, pace: Pace, sessionTimeoutMs: number, burst?: Burst): void {
+  begin(now: number, pace: Pace, sessionTimeoutMs: number): void {
     this.#pace = pace;
-    this.#burst = burst;
+    this.#scheduledRounds = [];
     this.#sessionTimeoutMs = sessionTimeoutMs;
     if (!this.#isRoundOver) this.#nextConnectAt = now;
   }
 
+  /** Starts a round at each of these moments, regardless of the backoff. */
+  scheduleRounds(moments: readonly number[]): void {
+    this.#scheduledRounds = moments;
+  }
+
+  /** How long a lookup may delay the use of cached addresses. */
+  lookupMs(now: number): number {
+    return Math.min(this.#pace.staggerMs, ...this.#scheduledRounds.map((at) => Math.max(0, at - now) / 4));
+  }
+
   next(now: number, status: AttemptStatus): Step {
+    if (this.#scheduledRounds.some((at) => at <= now)) {
+      this.#scheduledRounds = this.#scheduledRounds.filter((at) => at > now);
+      this.#nextConnectAt = now;
+      this.#isRoundOver = true;
+    }
     if (status.isReady && status.turnEndsAt <= now) return { name: "request" };
     if (this.#nextConnectAt <= now) {
       const candidate = this.#nextCandidate(status);
       if (candidate !== undefined) {
-        this.#nextConnectAt = now + Math.min(this.#pace.staggerMs, this.burstTurnMs(now));
+        this.#nextConnectAt = now + this.#pace.staggerMs;
         return { name: "connect", candidate };
       }
       this.#isRoundOver = true;
-      this.#nextConnectAt = this.#nextRoundAt(now, status);
+      this.#failedRounds++;
+      this.#nextConnectAt = now + roundBackoffMs(this.#failedRounds, this.#sessionTimeoutMs, this.#random);
     }
-    return {
-      name: "wait",
-      untilMs: status.isReady ? Math.min(this.#nextConnectAt, status.turnEndsAt) : this.#nextConnectAt,
-    };
+    const connectAt = Math.min(this.#nextConnectAt, ...this.#scheduledRounds);
+    return { name: "wait", untilMs: status.isReady ? Math.min(connectAt, status.turnEndsAt) : connectAt };
   }
 
   /** Call when an attempt has failed, so that the next one starts without waiting for the stagger delay. */
@@ -142,14 +134,6 @@ export class ReconnectPlan {
     this.#isRoundOver = false;
     this.#failedRounds = 0;
     this.#nextConnectAt = connectAt;
-  }
-
-  #nextRoundAt(now: number, { isBusy }: AttemptStatus): number {
-    const burstTurnMs = this.burstTurnMs(now);
-    // Servers that reject a connection get the usual backoff, even in a burst.
-    if (isBusy === true && Number.isFinite(burstTurnMs)) return now + burstTurnMs / 4;
-    const at = now + roundBackoffMs(++this.#failedRounds, this.#sessionTimeoutMs, this.#random);
-    return this.#burst !== undefined && now < this.#burst.from ? Math.min(at, this.#burst.from) : at;
   }
 
   #nextCandidate({ isInFlight }: AttemptStatus): Candidate | undefined {

@@ -3,6 +3,7 @@ import { noop } from "../runtime/noop.ts";
 import { timers } from "../time/timers.ts";
 import { Attempt, type AttemptContext, type AttemptEvents, type ServerInfo } from "./attempt.ts";
 import { CachedAddresses } from "./cached-addresses.ts";
+import { failoverMs } from "./heartbeat.ts";
 import { type AttemptStatus, burstOf, paceOf, ReconnectPlan } from "./reconnect-plan.ts";
 import { type Candidate, ServerList, serverName } from "./server-list.ts";
 import type { SessionConnection, SessionFailure } from "./session-connection.ts";
@@ -51,6 +52,10 @@ export class Reconnector {
   #unresponsive = 0;
   /** The lowest latency of a server that has opened or resumed the session. No shorter turn can succeed. */
   #bestLatencyMs: number | undefined;
+  /** The moments of this reconnect's burst, once it has started. */
+  #burst: readonly number[] | undefined;
+  /** How long an attempt may get no response before the burst starts. */
+  #burstAfterMs = 0;
   #isStepping = false;
   #timer: NodeJS.Timeout | undefined;
   #resolveDrain: () => void = noop;
@@ -87,12 +92,16 @@ export class Reconnector {
   start(): void {
     this.#isRunning = true;
     this.#unresponsive = 0;
+    this.#burst = undefined;
     const { session, remainingMs } = this.#target();
     const timeoutMs = session.negotiatedTimeoutMs || this.#context.options.sessionTimeoutMs;
     const now = timers.performance.now();
-    // An ensemble has at least three servers, so fewer names may be those of load balancers.
-    const burst = session.resumable && this.servers.length < 3 ? burstOf(now, remainingMs) : undefined;
-    this.#plan.begin(now, paceOf(remainingMs, this.#cached.total), timeoutMs, burst);
+    this.#plan.begin(now, paceOf(remainingMs, this.#cached.total), timeoutMs);
+    // When time is short, a burst that waited for the backoff would leave too little of it to a slow server.
+    const isShort = this.#mayBurst && remainingMs <= failoverMs;
+    this.#burstAfterMs = isShort ? 0.3 * remainingMs : this.#plan.pace.duplicateAfterMs;
+    // The extra milliseconds let the first attempt start.
+    if (isShort) this.#plan.scheduleRounds([now + this.#burstAfterMs + 10]);
     this.#step();
   }
 
@@ -164,21 +173,26 @@ export class Reconnector {
   }
 
   #status(now: number): AttemptStatus {
-    const { duplicateAfterMs } = this.#plan.pace;
     // One open stream per address is enough. More would only add to the load of a slow server.
     const isEnough = ({ stage, startedAt }: Attempt): boolean =>
       stage === "resolving" ||
       stage === "ready" ||
-      now - startedAt < Math.min(duplicateAfterMs, this.#plan.burstTurnMs(now, startedAt));
+      (now - startedAt < this.#duplicateAfterMs(stage) && !this.#isSuperseded(startedAt, now));
     return {
       isReady: this.#ready !== undefined,
-      isBusy: this.#attempts.size > 0,
       turnEndsAt:
         this.#requesting === undefined
           ? Number.NEGATIVE_INFINITY
           : this.#requesting.since + this.#turnMs(this.#requesting, now),
       isInFlight: (candidate) => [...this.#attempts].some((attempt) => attempt.isAt(candidate) && isEnough(attempt)),
     };
+  }
+
+  /** The attempts after a burst make up for the time that it took. */
+  #duplicateAfterMs(stage: Attempt["stage"]): number {
+    const { duplicateAfterMs, staggerMs } = this.#plan.pace;
+    if (this.#burst === undefined) return duplicateAfterMs;
+    return stage === "connecting" ? staggerMs : 0.9 * duplicateAfterMs;
   }
 
   get #ready(): Attempt | undefined {
@@ -189,21 +203,39 @@ export class Reconnector {
    * A server with high latency gets a longer turn. Turns double after each round in which no server responded, since
    * the servers are then probably slow rather than dead.
    */
-  #turnMs({ latencyMs, stage, since }: Attempt, now: number): number {
-    const burstTurnMs = this.#plan.burstTurnMs(now, since);
-    const { turnMs } = this.#plan.pace;
-    if (stage === "requested" && Number.isFinite(burstTurnMs)) {
-      return Math.max(burstTurnMs, 2 * latencyMs, Math.min(1.25 * (this.#bestLatencyMs ?? 0), turnMs));
-    }
+  #turnMs({ latencyMs, stage, startedAt }: Attempt, now: number): number {
+    if (stage === "requested" && this.#isSuperseded(startedAt, now)) return 2 * latencyMs;
     const rounds = Math.floor(this.#unresponsive / Math.max(1, this.servers.length));
-    return Math.max(turnMs, 3 * latencyMs) * 2 ** Math.min(rounds, 10);
+    return Math.max(this.#plan.pace.turnMs, 3 * latencyMs) * 2 ** Math.min(rounds, 10);
+  }
+
+  /** An ensemble has at least three servers, so fewer addresses may be those of load balancers. */
+  get #mayBurst(): boolean {
+    return this.#burst === undefined && this.#target().session.resumable && this.#cached.total < 3;
+  }
+
+  /** A slow server looks like a silent one, so a burst starts only after an attempt has had its full time. */
+  #startBurstIfDue(now: number, remainingMs: number): void {
+    const isOverdue = ({ startedAt }: Attempt): boolean => now - startedAt >= this.#burstAfterMs;
+    const isDue = this.#requesting === undefined ? [...this.#attempts].some(isOverdue) : isOverdue(this.#requesting);
+    if (!isDue || !this.#mayBurst) return;
+    const ends = burstOf(now, remainingMs, this.#bestLatencyMs ?? 0);
+    this.#burst = [now, ...ends];
+    this.#plan.scheduleRounds(ends);
+    // The attempt after the burst gets a long turn, since the server is then probably slow.
+    this.#unresponsive += 2;
+  }
+
+  /** Whether the burst has ended the time of an attempt that started at `startedAt`. */
+  #isSuperseded(startedAt: number, now: number): boolean {
+    return this.#burst?.some((at) => startedAt < at && at <= now) ?? false;
   }
 
   #requestSession(): void {
     const [next, before] = [this.#ready, this.#requesting];
     this.#requesting = next;
     if (before !== undefined) {
-      this.#unresponsive++;
+      if (!this.#isSuperseded(before.startedAt, timers.performance.now())) this.#unresponsive++;
       if (before.stage !== "requested" || before.session.resumable) before.timeOut();
     }
     next?.requestSession(this.#target().session);
@@ -214,12 +246,13 @@ export class Reconnector {
     const { session, remainingMs } = this.#target();
     const now = timers.performance.now();
     if (isCached === true && !this.#cached.mayDial(server, session.resumable)) return this.#plan.failed(now);
+    this.#startBurstIfDue(now, remainingMs);
     const { attemptTimeoutMs } = this.#context.options;
     const timeoutMs = Math.min(attemptTimeoutMs, remainingMs);
     const attempt = new Attempt(this.#context, candidate, timeoutMs, this.#attemptEvents);
     this.#attempts.add(attempt);
     if (address !== undefined) attempt.connect(address);
-    else attempt.resolve(Math.min(this.#plan.pace.staggerMs, this.#plan.burstTurnMs(now) / 4, timeoutMs / 4));
+    else attempt.resolve(Math.min(this.#plan.lookupMs(now), timeoutMs / 4));
   }
 
   /** Adds the server's cached addresses to the end of this round. */
@@ -228,8 +261,7 @@ export class Reconnector {
     if (addresses.length === 0) return;
     this.#servers.addCached(server, addresses);
     const now = timers.performance.now();
-    const staggerMs = Math.min(this.#plan.pace.staggerMs, this.#plan.burstTurnMs(now) / 4);
-    this.#plan.serversAdded(this.#attempts.size === 0 ? now : now + staggerMs);
+    this.#plan.serversAdded(this.#attempts.size === 0 ? now : now + this.#plan.lookupMs(now));
   }
 
   #sessionFailed(attempt: Attempt, failure: SessionFailure): void {

@@ -133,16 +133,16 @@ describe("behind one address", () => {
     return { server, opened, untilDeadlineMs: (opened.session.acknowledgedAt ?? 0) + 7_500 - performance.now() };
   }
 
-  it.each(["proxy", "forwarder"] as const)("reaches a healthy server after six silent ones of a %s", async (kind) => {
+  it.each(["proxy", "forwarder"] as const)("reaches a healthy server after four silent ones of a %s", async (kind) => {
     let connections = 0;
-    const { opened, untilDeadlineMs } = await silence(kind, () => ++connections <= 6);
+    const { opened, untilDeadlineMs } = await silence(kind, () => ++connections <= 4);
     await advance(untilDeadlineMs - 100);
-    expect([outcomeOf(opened), connections]).toEqual([["connected", "connected"], 7]);
+    expect([outcomeOf(opened), connections]).toEqual([["connected", "connected"], 5]);
   });
 
   it("reaches a server that needs 150 ms for the handshake, before the last attempts reach a silent one", async () => {
     let connections = 0;
-    const { server, opened, untilDeadlineMs } = await silence("proxy", () => ++connections > 6);
+    const { server, opened, untilDeadlineMs } = await silence("proxy", () => ++connections > 1);
     delayHandshakes(server, 150);
     await advance(untilDeadlineMs - 100);
     expect(outcomeOf(opened)).toEqual(["connected", "connected"]);
@@ -155,9 +155,9 @@ describe("behind one address", () => {
     expect(outcomeOf(opened)).toEqual(["connected", "connected"]);
   });
 
-  it("still waits for a server that needs 900 ms for the handshake", async () => {
+  it("still waits for a server that needs 1.1 s for the handshake", async () => {
     const { server, opened, untilDeadlineMs } = await silence("proxy", () => false);
-    delayHandshakes(server, 900);
+    delayHandshakes(server, 1_100);
     await advance(untilDeadlineMs - 100);
     expect(outcomeOf(opened)).toEqual(["connected", "connected"]);
   });
