@@ -83,7 +83,11 @@ describe.skipIf(!hasChromium)("quorate ui in Chromium", () => {
     await ui.open("Now");
     await ui.confirm("Request release…", "Send request");
     await eventually(() => isAsked);
-    await ui.confirm("Drain…", "Drain");
+    await ui.page.getByRole("button", { name: "Drain…" }).click();
+    const dialog = ui.page.getByRole("dialog");
+    expect(await dialog.textContent()).toContain("If its process restarts, it starts enabled.");
+    await dialog.getByRole("button", { name: "Drain" }).click();
+    await dialog.waitFor({ state: "detached" });
     await eventually(() => service.instances[0]?.enabled === false);
     await ui.confirm("Enable…", "Enable");
     await eventually(() => service.instances[0]?.enabled === true);

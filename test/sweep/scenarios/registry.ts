@@ -1,7 +1,7 @@
 import { EphemeralNode } from "@quorate/core/recipe";
-import { ServiceRegistry, type ServiceType } from "@quorate/registry";
+import { entryWithEnabled, ServiceRegistry, type ServiceType } from "@quorate/registry";
 import { DubboRegistry } from "@quorate/registry/dubbo";
-import { vi } from "vitest";
+import { expect, vi } from "vitest";
 import type { Scenario } from "../support/scenario.ts";
 import { holdUnderFault, pair, textAt } from "../support/steps.ts";
 import { sleep } from "../support/virtual-time.ts";
@@ -31,6 +31,21 @@ function registered(serviceType: ServiceType): Scenario {
 export const registryScenarios: readonly Scenario[] = [
   registered("DYNAMIC"),
   registered("STATIC"),
+  {
+    name: "ServiceRegistry with an instance that an operator drains",
+    suffers: (fault) => fault !== "no-auth",
+    start({ client, other, waits, cleans, defer }) {
+      const registry = new ServiceRegistry(client);
+      return async () => {
+        const registration = await waits((call) => registry.register({ ...instance, serviceType: "STATIC", ...call }));
+        defer(() => cleans(() => registration.close()));
+        const { path } = registration.instance;
+        await other.set(path, entryWithEnabled(path, (await other.get(path)).data, false));
+        await waits((call) => registration.update({ port: 2 }, call));
+        expect(await textAt(other, path)).toMatch(/"port":2.*"enabled":false/);
+      };
+    },
+  },
   {
     name: "ServiceRegistry with the thresholds of a health check",
     deletes: /^\/services\/orders\/./,

@@ -3,7 +3,7 @@ import type { Client } from "@quorate/core";
 import { Mutex, ReadWriteLock } from "@quorate/lock";
 import { ServiceRegistry } from "@quorate/registry";
 import { Queue } from "@quorate/sync";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { useClient } from "../../../../test/support/use-server.ts";
 import { Inspection } from "../../src/inspection/inspection.ts";
@@ -161,4 +161,21 @@ test("set-enabled rejects an instance whose address has changed since it was sho
   const change = { do: "set-enabled", path, enabled: false, shown } as const;
   await expect(inspection.change(change)).rejects.toMatchObject({ code: "BAD_VERSION" });
   expect(await textAt(path)).toBe(moved);
+});
+
+test.for([
+  ["retries", "payload", undefined],
+  ["rejects", "address", "BAD_VERSION"],
+] as const)("set-enabled %s if the instance updates its %s between the read and the write", async ([, key, code]) => {
+  await using registry = new ServiceRegistry(client);
+  const registration = await registry.register({ name: "orders", address: "10.0.0.1", port: 80 });
+  const shown = await eventually(() => reader.item("service", "/services/orders")?.instances[0]);
+  const { path } = shown;
+  const base = await client.get(path);
+  await registration.update({ [key]: "updated" });
+  vi.spyOn(client, "get").mockResolvedValueOnce(base);
+  const change = inspection.change({ do: "set-enabled", path, enabled: false, shown });
+  expect(await change.catch((error: { code: string }) => error.code)).toBe(code);
+  expect(await textAt(path)).toContain("updated");
+  expect((await textAt(path)).includes('"enabled":false')).toBe(code === undefined);
 });

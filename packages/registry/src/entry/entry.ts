@@ -61,6 +61,15 @@ export function decodeInstance<Payload>(
   return isOnlyForSpring(instance) ? { ...instance, uriSpec: undefined } : instance;
 }
 
+/**
+ * The entry's `enabled` field, regardless of a status in its payload.
+ *
+ * @throws InvalidEntryError
+ */
+export function enabledFieldOf(path: string, data: Uint8Array | null): boolean {
+  return fieldsOf(path, data)["enabled"] !== false;
+}
+
 /** Whether a Dubbo provider wrote the entry. */
 export function isDubboEntry(path: string, data: Uint8Array | null): boolean {
   try {

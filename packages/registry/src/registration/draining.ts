@@ -1,5 +1,5 @@
 import { type Client, ClosedError } from "@quorate/core";
-import { type DataAdapter, drainOf } from "@quorate/core/internal";
+import { drainOf } from "@quorate/core/internal";
 import type { EphemeralNode } from "@quorate/core/recipe";
 
 /**
@@ -11,22 +11,6 @@ export function disabledIfDraining<Details extends { readonly enabled?: unknown 
 ): Details {
   const isEnabled = details.enabled === undefined || details.enabled === true;
   return isEnabled && drainOf(client).signal.aborted ? { ...details, enabled: false } : details;
-}
-
-/**
- * Stores the first entry of a registration as disabled if the drain begins before its create, so that a `register()`
- * that completes late never attracts callers.
- */
-export function disablingAdapter(client: Client, entry: string, disabled: string, inner?: DataAdapter): DataAdapter {
-  const { signal } = drainOf(client);
-  return {
-    prepare: async (session) => inner?.prepare(session),
-    adapt(data) {
-      const stored = signal.aborted && data === entry ? disabled : data;
-      return inner === undefined ? stored : inner.adapt(stored);
-    },
-    watch: (onChange) => inner?.watch(onChange) ?? (() => {}),
-  };
 }
 
 /**

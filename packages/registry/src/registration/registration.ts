@@ -1,5 +1,5 @@
 import { networkInterfaces } from "node:os";
-import { type Acl, type Client, InvalidArgumentError, type Session } from "@quorate/core";
+import { type Acl, type Client, InvalidArgumentError } from "@quorate/core";
 import {
   callOptionNames,
   checkInteger,
@@ -18,12 +18,13 @@ import {
   validatePath,
 } from "@quorate/core/internal";
 import { type CallOptions, EphemeralNode } from "@quorate/core/recipe";
-import { encodeInstance, type PayloadSchema, validPayload } from "../entry/entry.ts";
+import { type PayloadSchema, validPayload } from "../entry/entry.ts";
 import { isDubboPayload } from "../entry/java-payload.ts";
 import { type ServiceInstance, type ServiceType, serviceTypes, type UriSpec } from "../entry/service-instance.ts";
 import { parseUriSpec } from "../entry/uri.ts";
-import { disabledIfDraining, disablingAdapter, untilDisabled } from "./draining.ts";
+import { disabledIfDraining, untilDisabled } from "./draining.ts";
 import { DubboGuard } from "./dubbo-guard.ts";
+import { EntryAdapter } from "./entry-adapter.ts";
 
 const modes: Record<ServiceType, KeepMode> = {
   DYNAMIC: "ephemeral",
@@ -35,25 +36,32 @@ const modes: Record<ServiceType, KeepMode> = {
 /**
  * An instance that stays registered until the application closes it. A reconnect within the same session writes
  * nothing. After the session expires or another client deletes the entry, the instance is registered again, once.
+ *
+ * If an operator changes `enabled` in the entry, the registration keeps that value until the operator or `update()`
+ * sets it again.
  */
 export class Registration<Payload = unknown> implements AsyncDisposable {
   readonly #client: Client;
   readonly #node: EphemeralNode;
+  readonly #adapter: EntryAdapter;
   readonly #options: RegisterOptions<Payload>;
   readonly #onClose: (registration: Registration<Payload>) => void;
   readonly #leaveDrain: () => void;
+  /** The details that the application has set. The adapter has the current `enabled`. */
   #instance: ServiceInstance<Payload>;
   #hasDefaultAddress: boolean;
 
   private constructor(
     client: Client,
     node: EphemeralNode,
+    adapter: EntryAdapter,
     instance: ServiceInstance<Payload>,
     options: RegisterOptions<Payload>,
     onClose: (registration: Registration<Payload>) => void,
   ) {
     this.#client = client;
     this.#node = node;
+    this.#adapter = adapter;
     this.#instance = instance;
     this.#options = options;
     this.#hasDefaultAddress = options.address === undefined;
@@ -72,28 +80,26 @@ export class Registration<Payload = unknown> implements AsyncDisposable {
   ): Promise<Registration<Payload>> {
     const { acl, healthCheck, signal, timeoutMs, springCloud } = options;
     const instance = disabledIfDraining(client, requested);
-    const entry = encodeInstance(instance, springCloud);
-    const disabled = encodeInstance({ ...instance, enabled: false }, springCloud);
     const guard = isDubboPayload(instance.payload) ? undefined : new DubboGuard(client, instance.path);
-    const adapter = disablingAdapter(client, entry, disabled, guard);
     let registration: Registration<Payload> | undefined;
-    const prepare = async (session: Session): Promise<void> => {
-      await adapter.prepare(session);
+    const beforeCreate = (): void => {
       if (registration !== undefined) registration.#refreshAddress();
     };
+    const adapter = new EntryAdapter(client, { springCloud, guard, beforeCreate });
+    const entry = adapter.encode(instance, "register");
     const keepOptions = {
       mode: modes[instance.serviceType],
       signal,
       timeoutMs,
       ...(acl !== undefined && { acl }),
       ...(healthCheck !== undefined && { healthCheck }),
-      [dataAdapter]: { ...adapter, prepare },
+      [dataAdapter]: adapter,
     };
     const keep = () => EphemeralNode.keep(client, instance.path, entry, keepOptions);
     const untrack = drainOf(client).trackRegistering(`registration ${instance.path}`);
     try {
       const node = await (guard === undefined ? keep() : guard.admit(signal, keep));
-      registration = new Registration(client, node, instance, options, onClose);
+      registration = new Registration(client, node, adapter, instance, options, onClose);
       return registration;
     } finally {
       untrack();
@@ -108,10 +114,11 @@ export class Registration<Payload = unknown> implements AsyncDisposable {
     return this.#instance.id;
   }
 
-  /** The instance with its latest details. The servers may not have them yet. */
+  /** The instance with its latest details, including an operator's `enabled`. The servers may not have them yet. */
   get instance(): ServiceInstance<Payload> {
-    const { state } = this.#node;
-    return state.kind === "present" ? { ...this.#instance, path: state.path } : this.#instance;
+    const { state, data } = this.#node;
+    const { path } = state.kind === "present" ? state : this.#instance;
+    return { ...this.#instance, path, enabled: this.#adapter.isEnabled(data) };
   }
 
   /** Whether the instance is currently registered, and if not, why. */
@@ -142,7 +149,7 @@ export class Registration<Payload = unknown> implements AsyncDisposable {
    * `payload` or `uriSpec` to undefined to remove it. Resolves when the servers have the change. A timeout or abort
    * does not cancel the update: it is applied as soon as there is a connection. While a newer process owns a `STATIC`
    * or `PERMANENT` entry, the call resolves without writing. While one owns a `DYNAMIC` entry, the call waits until the
-   * path is free. After `client.drain()`, the instance stays disabled.
+   * path is free. Passing `enabled` overrides an operator's change. After `client.drain()`, the instance stays disabled.
    *
    * @throws InvalidArgumentError; InvalidEntryError if the payload fails validation; TooLargeError or NoAuthError, in
    *   which case the entry is unchanged; TimeoutError; AbortedError; ClosedError
@@ -151,13 +158,17 @@ export class Registration<Payload = unknown> implements AsyncDisposable {
     checkOptions(details, detailOptions, { op: "update", path: this.#instance.path });
     checkOptions(options, callOptionNames, { op: "update", path: this.#instance.path });
     const before = this.#instance;
-    const { schema, springCloud } = this.#options;
-    const changed = disabledIfDraining(this.#client, changedInstance(before, details, schema, "update"));
+    const { schema } = this.#options;
+    const enabled = this.#adapter.isEnabled(this.#node.data);
+    const changed = disabledIfDraining(
+      this.#client,
+      changedInstance({ ...before, enabled }, details, schema, "update"),
+    );
     if (isDubboPayload(before.payload) && !isDubboPayload(changed.payload)) {
       const message = "payload must keep Dubbo's @class, because Dubbo's Java consumers fail on any other entry";
       throw new InvalidArgumentError(message, { op: "update", path: before.path });
     }
-    const entry = encodeInstance(changed, springCloud, "update");
+    const entry = this.#adapter.encode(changed, "update", details.enabled === undefined ? this.#node.data : undefined);
     const hadDefaultAddress = this.#hasDefaultAddress;
     this.#instance = changed;
     this.#hasDefaultAddress &&= details.address === undefined;
@@ -202,8 +213,8 @@ export class Registration<Payload = unknown> implements AsyncDisposable {
     if (!this.#hasDefaultAddress) return;
     const address = localAddress(this.#client, this.#instance.address);
     if (address === this.#instance.address) return;
-    this.#instance = disabledIfDraining(this.#client, { ...this.#instance, address });
-    this.#node.set(encodeInstance(this.#instance, this.#options.springCloud)).catch(() => {});
+    this.#instance = { ...this.#instance, address };
+    this.#node.set(this.#adapter.encode(this.#instance, "update", this.#node.data)).catch(() => {});
   }
 }
 

@@ -13,6 +13,7 @@ import {
 } from "../../errors/server-errors.ts";
 import { coreOf, type Session } from "../../session/session.ts";
 import { unlessAborted } from "../cleanup.ts";
+import type { StoredForm } from "./data-adapter.ts";
 import { type Creation, isSessionBound } from "./options.ts";
 import { isOwnEphemeral, statOrNoAuth } from "./own-node.ts";
 import { createProvisional, Ownership, takeOver } from "./ownership.ts";
@@ -50,12 +51,13 @@ export type CreateResult =
 export async function createNode(
   session: Session,
   creation: Creation,
-  data: Data,
+  stored: StoredForm,
   ownership: Ownership,
   signal: AbortSignal,
 ): Promise<CreateResult> {
   const { path, mode, options } = creation;
   const isProtected = mode === "ephemeral-sequential";
+  let data = stored.next();
   const create = () =>
     session.create(path, data, { ...options, parents: "container", protected: isProtected, ...unlessAborted(signal) });
   /** The error of the attempt that went on to replace the znode, if that has succeeded. */
@@ -65,6 +67,8 @@ export async function createNode(
       const stat = ownership.hasYielded ? await createProvisional(session, creation, data, signal) : undefined;
       const created = stat === undefined ? await create() : { path, stat };
       ownership.claimed();
+      // A protected create finds its znode after a lost response, possibly much later.
+      if (isProtected) await ownership.readEdit(session, created.path, created.stat);
       return { kind: "present", ...created, isAdopted: false, isInherited: false };
     } catch (caught) {
       // The servers check the parent's ACL first, so this error does not mean that the replacement is gone.
@@ -92,8 +96,13 @@ export async function createNode(
         return { kind: "occupied", stat: undefined, error: occupied };
       }
       const owner = await ownership.ownerOf(session, stat);
+      if (owner === "self" && !isInherited) await ownership.readEdit(session, path, stat);
       if (owner === "self") return { kind: "present", path, stat, isAdopted: replacedAfter === undefined, isInherited };
       if (owner === "other") return { kind: "occupied", stat, error };
+      if (ownership.isOfOwnSession(stat) && (await ownership.readEdit(session, path, stat))) {
+        data = stored.next();
+        continue;
+      }
       if (isSessionBound(creation)) {
         replacedAfter = (await replace(session, creation, data, stat, ownership, signal)) ? error : undefined;
         ownership.replaced(stat);

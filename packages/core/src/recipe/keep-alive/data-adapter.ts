@@ -4,7 +4,7 @@ import type { Session } from "../../session/session.ts";
 /** The key of an internal option of `EphemeralNode.keep()`, whose value is a `DataAdapter`. */
 export const dataAdapter: unique symbol = Symbol.for("quorate.keep.data-adapter");
 
-/** Makes the stored form of a kept node's data depend on other znodes. */
+/** Makes the stored form of a kept node's data depend on other znodes, or on edits of its own. */
 export interface DataAdapter {
   /** Runs before each create. If it rejects, the keeper handles the error like that of a create. */
   prepare(session: Session): Promise<void>;
@@ -16,4 +16,32 @@ export interface DataAdapter {
    * @returns a function that stops watching, which the keeper calls when it ends
    */
   watch(onChange: () => void): () => void;
+  /**
+   * Reports an edit of the keeper's znode, before the keeper overwrites or deletes it. A write of the keeper whose
+   * response was lost also counts as an edit. Each edit costs one read. Must not throw.
+   *
+   * @param written the data of the keeper's last confirmed write, as it was passed to `adapt()`
+   */
+  onEdit?(stored: Uint8Array | null, written: Data): void;
+}
+
+/** The data to store for one revision. It may change between two attempts, or while a write is in flight. */
+export class StoredForm {
+  readonly #adapt: () => Data;
+  #last: Data = null;
+
+  constructor(data: Data, adapter: DataAdapter | undefined) {
+    this.#adapt = () => (adapter === undefined ? data : adapter.adapt(data));
+  }
+
+  /** Returns the data for the next attempt. */
+  next(): Data {
+    this.#last = this.#adapt();
+    return this.#last;
+  }
+
+  /** Whether the data has changed since the last attempt. */
+  get isOutdated(): boolean {
+    return this.#last !== this.#adapt();
+  }
 }

@@ -14,7 +14,7 @@ import { elapsedSince, now } from "../../time/clock.ts";
 import { clampDelay, nextImmediate, timers } from "../../time/timers.ts";
 import { retryAcrossSessions, transientRetryDelayMs } from "../retry.ts";
 import { createNode } from "./create-node.ts";
-import type { DataAdapter } from "./data-adapter.ts";
+import { type DataAdapter, StoredForm } from "./data-adapter.ts";
 import { type HealthCheck, HealthGate, type HealthHistory } from "./health-check.ts";
 import { type Creation, isSessionBound, type NodeState } from "./options.ts";
 import { logLeft, type OwnNode, removeOwn, statOrNoAuth, writeOwn } from "./own-node.ts";
@@ -100,7 +100,10 @@ export class Keeper {
     this.#adapter = adapter;
     this.#client = client;
     this.#creation = creation;
-    this.#ownership = new Ownership(creation);
+    this.#ownership = new Ownership(
+      creation,
+      adapter?.onEdit && ((stored) => adapter.onEdit?.(stored, this.#accepted)),
+    );
     this.#desired = { data, revision: 0 };
     this.#accepted = data;
     recordCaller(this);
@@ -279,7 +282,7 @@ export class Keeper {
       if (this.#stop.signal.aborted || this.#gate?.isHealthy === false) return;
     }
     const { data, revision } = this.#desired;
-    const stored = this.#storedForm(data);
+    const stored = new StoredForm(data, this.#adapter);
     const startedAt = now();
     const result = await createNode(session, this.#creation, stored, this.#ownership, this.#stop.signal);
     if (result.kind === "occupied") {
@@ -310,7 +313,7 @@ export class Keeper {
       this.#client.logger.warn(message, { error: result.unmarked });
     }
     // An adopted node may hold older data.
-    this.#isTouchDue = result.isAdopted || stored !== this.#storedForm(data);
+    this.#isTouchDue = result.isAdopted || stored.isOutdated;
     if (!result.isAdopted) {
       this.#accepted = data;
       this.#recordWrite({ revision });
@@ -362,6 +365,7 @@ export class Keeper {
         : await this.#waitWhile(node.session, node.path, {
             isSame: (stat) => this.#inspect(stat),
             isOwn: true,
+            readEdit: (stat) => this.#ownership.readEdit(node.session, node.path, stat),
           });
     if (exists) return;
     // The older process may have started a newer keeper in its session. The two must not keep replacing each other's
@@ -400,12 +404,12 @@ export class Keeper {
   /** @returns false if the node is gone */
   async #write(node: OwnNode): Promise<boolean> {
     const { data, revision } = this.#desired;
-    const stored = this.#storedForm(data);
+    const stored = new StoredForm(data, this.#adapter);
     const startedAt = now();
     try {
       if (!(await writeOwn(node, this.#ownership, stored, this.#stop.signal))) return false;
       this.#touchedAt = startedAt;
-      this.#isTouchDue = stored !== this.#storedForm(data);
+      this.#isTouchDue = stored.isOutdated;
       this.#accepted = data;
       this.#recordWrite({ revision });
     } catch (error) {
@@ -417,11 +421,6 @@ export class Keeper {
     }
     this.#scheduleTouch(startedAt);
     return true;
-  }
-
-  /** The result may change while a write is in flight. */
-  #storedForm(data: Data): Data {
-    return this.#adapter === undefined ? data : this.#adapter.adapt(data);
   }
 
   /** Writes the data again. */

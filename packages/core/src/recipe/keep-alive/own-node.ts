@@ -1,5 +1,4 @@
 import { ErrorCode, type Stat } from "@quorate/protocol";
-import type { Data } from "../../arguments/arguments.ts";
 import { ConnectionLossError } from "../../errors/client-errors.ts";
 import { hasUnknownOutcome } from "../../errors/outcome.ts";
 import {
@@ -13,6 +12,7 @@ import { beforeLateWrite } from "../../operations/request-executor.ts";
 import { coreOf, type Session } from "../../session/session.ts";
 import { unlessAborted } from "../cleanup.ts";
 import { retryInSession } from "../retry.ts";
+import type { StoredForm } from "./data-adapter.ts";
 import { Ownership } from "./ownership.ts";
 
 /** The keeper's znode. Other processes may take over its path, so `Ownership` has to verify it before each change. */
@@ -25,8 +25,14 @@ export interface OwnNode {
  * @returns false, without writing, if the znode is gone or now belongs to another process
  * @throws the errors of any write; the signal's reason
  */
-export async function writeOwn(node: OwnNode, ownership: Ownership, data: Data, signal: AbortSignal): Promise<boolean> {
+export async function writeOwn(
+  node: OwnNode,
+  ownership: Ownership,
+  stored: StoredForm,
+  signal: AbortSignal,
+): Promise<boolean> {
   const result = await changeOwn(node, ownership, async (version) => {
+    const data = stored.next();
     try {
       ownership.wrote(await node.session.set(node.path, data, { version, ...unlessAborted(signal) }));
     } catch (error) {
@@ -90,6 +96,7 @@ async function changeOwn(
     const isUnreadable = stat instanceof NoAuthError;
     if (!isUnreadable) {
       if (!(await ownership.isOwn(session, stat))) return false;
+      if (await ownership.readEdit(session, path, stat)) continue;
     } else if (!ownership.hasUniqueName) {
       if (!(ownership.isEphemeral && session.capabilities.has("ephemerals"))) return stat;
       if (!(await isOwnEphemeral(session, path))) return false;

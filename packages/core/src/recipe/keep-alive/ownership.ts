@@ -33,7 +33,7 @@ export class Ownership {
   /** Whether any znode at the path is older than this keeper. */
   #isStarting = true;
   #predecessor: Stat | undefined;
-  /** The znode after this keeper's last write. */
+  /** The znode after this keeper's last write, or after the last edit that it has read. */
   #written: Stat | undefined;
   /** The data of a write whose response was lost. */
   #unconfirmed: { readonly data: Data } | undefined;
@@ -45,9 +45,14 @@ export class Ownership {
    * identify these.
    */
   readonly #fingerprints = new Set<string>();
+  readonly #onEdit: ((stored: Uint8Array | null) => void) | undefined;
+  #reading: Promise<void> | undefined;
+  /** The last edit that `readEdit()` was asked for, so that it reads an unreadable one only once in a session. */
+  #lastEdit: { readonly session: Session; readonly mzxid: bigint } | undefined;
 
-  constructor(creation: Creation) {
+  constructor(creation: Creation, onEdit?: (stored: Uint8Array | null) => void) {
     this.#creation = creation;
+    this.#onEdit = onEdit;
   }
 
   get isEphemeral(): boolean {
@@ -153,6 +158,37 @@ export class Ownership {
     const isEqual = node !== "unreadable" && node?.stat.mzxid === stat.mzxid && isStoredIn(node, data);
     this.#isAssumed ||= isEqual;
     return isEqual;
+  }
+
+  /**
+   * Passes the data of the keeper's znode to `onEdit` if it has changed since the last confirmed write. Never rejects.
+   *
+   * @param stat the stat of a znode that is known to be this keeper's. Omit it if a watch has reported a change.
+   * @returns whether it has waited for a read, after which `stat` may be outdated
+   */
+  async readEdit(session: Session, path: string, stat?: Stat): Promise<boolean> {
+    if (this.#onEdit === undefined) return false;
+    if (stat !== undefined) {
+      if (!this.#isEdited(stat)) return false;
+      if (this.#lastEdit?.session === session && this.#lastEdit.mzxid === stat.mzxid) return false;
+      this.#lastEdit = { session, mzxid: stat.mzxid };
+    }
+    const read = async (): Promise<void> => {
+      if (stat !== undefined && !this.#isEdited(stat)) return;
+      // The caller's next request also finds a missing znode or an ended session.
+      const node = await retryInSession(session, () => session.get(path)).catch(() => undefined);
+      if (node === undefined || !this.#isEdited(node.stat)) return;
+      if (this.isIntact(node.stat)) this.#written = node.stat;
+      else if (!this.isEphemeral || node.stat.czxid !== stat?.czxid) return;
+      this.#onEdit?.(node.data);
+    };
+    this.#reading = this.#reading?.then(read) ?? read();
+    await this.#reading;
+    return true;
+  }
+
+  #isEdited({ czxid, mzxid }: Stat): boolean {
+    return mzxid > (czxid === this.#written?.czxid ? this.#written.mzxid : czxid);
   }
 
   async ownerOf(session: Session, stat: Stat): Promise<Owner> {

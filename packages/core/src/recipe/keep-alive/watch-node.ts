@@ -8,6 +8,8 @@ export interface WatchedNode {
   isSame(stat: Stat): boolean;
   /** Whether the session created the znode, and so most likely has read permission. */
   readonly isOwn: boolean;
+  /** Called with the znode's stat, and without one as soon as its data changes. Must not reject. */
+  readEdit?(stat?: Stat): Promise<unknown>;
 }
 
 export interface ExistenceWatch {
@@ -26,7 +28,10 @@ export function watchExistence(
   watched: WatchedNode,
   changed: () => void,
 ): ExistenceWatch {
-  const node = watchOnce(session, { kind: "exists", path }, changed);
+  const node = watchOnce(session, { kind: "exists", path }, ({ type }) => {
+    if (type === "dataChanged") void watched.readEdit?.();
+    changed();
+  });
   const cancels = [node.cancel];
   const isListed = async (): Promise<boolean> => {
     const list = watchOnce(session, { kind: "children", path: parentPath(path) }, changed);
@@ -37,6 +42,7 @@ export function watchExistence(
     try {
       const found = await node.reply;
       if (found === undefined || !watched.isSame(found.stat)) return false;
+      await watched.readEdit?.(found.stat);
     } catch (error) {
       if (error instanceof NoAuthError) return isListed();
       throw error;

@@ -1,6 +1,15 @@
 import type { ExpectedVersion } from "@quorate/config";
-import { BadVersionError, type Client, InvalidArgumentError } from "@quorate/core";
-import { describeType, ErrorCode, hex, invalidArgument, parentPath } from "@quorate/core/internal";
+import { BadVersionError, type Client, InvalidArgumentError, NoNodeError } from "@quorate/core";
+import {
+  backoffMs,
+  describeType,
+  ErrorCode,
+  hex,
+  invalidArgument,
+  parentPath,
+  pause,
+  readBase,
+} from "@quorate/core/internal";
 import { type CallOptions, compareAndSet, withDeadline } from "@quorate/core/recipe";
 import { revokeContender } from "@quorate/lock";
 import { entryWithEnabled } from "@quorate/registry";
@@ -16,6 +25,7 @@ import type {
   ShownSchedule,
 } from "../../view.ts";
 import type { ZnodeTree } from "../layouts/layout.ts";
+import { instanceOf } from "../layouts/service.ts";
 import { ChangeRefusedError } from "./change-refused-error.ts";
 import { edit, rollBack } from "./config-text.ts";
 import { conflict } from "./conflict.ts";
@@ -132,8 +142,12 @@ async function askToHandOver(
   });
 }
 
+/** An instance that often updates its payload causes version conflicts. */
+const maxAttempts = 50;
+const conflictBackoff = { initialMs: 2, maxMs: 50, jitter: 1 };
+
 function setEnabled(
-  { client, tree, itemAt }: ChangeContext,
+  { client }: ChangeContext,
   path: string,
   enabled: boolean,
   shown: ShownInstance | undefined,
@@ -141,26 +155,27 @@ function setEnabled(
 ): Promise<void> {
   const context = { op: "set-enabled", path };
   return withDeadline(options, context, async (inner) => {
-    // A restarted instance has the same path and version, and may have another address.
-    const base = await client.get(path, inner);
-    if (shown !== undefined) {
-      const service = itemAt("service", parentPath(path));
-      const now = service?.kind === "service" ? service.instances.find((one) => one.path === path) : undefined;
-      const stored = { session: hex(base.stat.ephemeralOwner), sinceMs: Number(base.stat.ctime) };
-      const isAsShown =
-        isSameParticipant(stored, shown) &&
-        // The model describes the data that was just read only if it has seen the same write.
-        tree.get(path)?.stat.mzxid === base.stat.mzxid &&
-        now?.address === shown.address &&
-        now?.enabled === shown.enabled;
-      if (!isAsShown) throw conflict(context.op, path, "the instance was changed or restarted in the meantime");
+    let expected = shown;
+    for (let failures = 0; failures < maxAttempts; failures++) {
+      const base = await readBase(client, path, inner);
+      if (base === undefined) throw new NoNodeError(ErrorCode.NO_NODE, context);
+      // A restarted instance has the same path and version, and may have another address.
+      const stored = instanceOf({ path, ...base });
+      if (expected !== undefined && !(stored !== undefined && isSameInstance(stored, expected))) {
+        throw conflict(context.op, path, "the instance was changed or restarted in the meantime");
+      }
+      expected = stored;
+      const entry = Buffer.from(entryWithEnabled(path, base.data, enabled));
+      const result = await compareAndSet(client, path, base, entry, { ...inner, isIdempotent: true });
+      if (result.kind === "written") return;
+      await pause(backoffMs(failures, conflictBackoff), inner.signal);
     }
-    const result = await compareAndSet(client, path, base, Buffer.from(entryWithEnabled(path, base.data, enabled)), {
-      ...inner,
-      isIdempotent: true,
-    });
-    if (result.kind !== "written") throw new BadVersionError(ErrorCode.BAD_VERSION, context);
+    throw new BadVersionError(ErrorCode.BAD_VERSION, context);
   });
+}
+
+function isSameInstance(a: ShownInstance, b: ShownInstance): boolean {
+  return isSameParticipant(a, b) && a.address === b.address && a.enabled === b.enabled;
 }
 
 function isSameParticipant(a: ShownParticipant, b: ShownParticipant): boolean {

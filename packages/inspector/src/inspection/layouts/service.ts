@@ -28,7 +28,8 @@ export const serviceLayout: Layout<ServiceItem> = {
   },
 };
 
-function instanceOf(znode: CachedNode): Instance | undefined {
+/** Returns undefined if the data is not an entry. */
+export function instanceOf(znode: CachedNode): Instance | undefined {
   const entry = entryOf(znode);
   if (entry === undefined) return undefined;
   const { id, address, enabled, metadata } = entry;

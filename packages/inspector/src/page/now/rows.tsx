@@ -155,13 +155,13 @@ function InstanceRow({ instance, service }: { readonly instance: Instance; reado
   const about = enabled
     ? {
         title: `Drain ${address}?`,
-        text: `Clients of ${service} stop picking instance ${id}. It keeps running and finishes its in-flight requests.`,
+        text: `Clients of ${service} stop picking instance ${id}. It keeps running and finishes its in-flight requests. If its process restarts, it starts enabled.`,
         verb: "Drain",
         outcome: `Drained ${address}.`,
       }
     : {
         title: `Enable ${address}?`,
-        text: `Clients of ${service} start picking instance ${id} again.`,
+        text: `Clients of ${service} start picking instance ${id} again. A process that is shutting down disables it again immediately.`,
         verb: "Enable",
         outcome: `Enabled ${address}.`,
       };
