@@ -83,7 +83,7 @@ describe.each<[string, Partial<RegisterOptions>]>([
 
 test("update({ enabled: true }) overrides a drain, whether or not the registration has read it", async () => {
   const { registration, stored, setEnabled, drainBefore } = await start();
-  for (const drain of [() => setEnabled(false), () => drainBefore("set")]) {
+  for (const drain of [() => setEnabled(false), async () => drainBefore("set")]) {
     await drain();
     await Promise.all([registration.update({ enabled: true }), registration.update({ port: 81 })]);
     expect([await stored(), registration.instance]).toMatchObject([{ enabled: true }, { enabled: true }]);
@@ -104,7 +104,11 @@ test.for(["set", "create"] as const)("a registration keeps a drain after a %s wh
   const { session } = client;
   vi.spyOn(session, op).mockImplementationOnce((async (...args: unknown[]) => {
     server.failNext({ op: ["setData", "create2"], when: "after" });
-    return (Reflect.apply(session[op], session, args) as Promise<unknown>).finally(() => write(false));
+    try {
+      return await Reflect.apply(session[op], session, args);
+    } finally {
+      await write(false);
+    }
   }) as never);
   if (op === "create") await failOnce();
   await registration.update({ port: 81 });

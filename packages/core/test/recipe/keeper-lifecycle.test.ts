@@ -1,4 +1,5 @@
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
+import { ErrorCode } from "@quorate/protocol";
 import { describe, expect, it, vi } from "vitest";
 import { rejection, trackSettled } from "../../../../test/support/fake/turns.ts";
 import type { Data } from "../../src/arguments/arguments.ts";
@@ -380,6 +381,48 @@ describe("a node with a data adapter", () => {
       this.onChange?.();
     }
   }
+
+  class EditedSuffix extends Suffix {
+    onEdit(stored: Uint8Array | null): void {
+      this.suffix = Buffer.from(stored ?? []).toString("utf8", 1);
+    }
+  }
+
+  const edit = (text: string) => tree.apply({ op: "setData", path: "/n", data: Buffer.from(text), version: -1 });
+
+  it("reads an edit of its earlier session's znode before it replaces that znode", async () => {
+    const process = await start();
+    await process.keep("1", new EditedSuffix().options);
+    await process.expire("linger");
+    edit("1b");
+    await process.reconnect();
+    expect(tree.data("/n")).toBe("1b");
+    expect(process.takeWrites()).not.toContain("setData /n");
+  });
+
+  it("writes its data if it has no permission to read an edit", async () => {
+    const process = await start();
+    const node = await process.keep("1", new EditedSuffix().options);
+    process.rejects = { getData: ErrorCode.NO_AUTH };
+    edit("1b");
+    await served(node.set("2"));
+    expect(tree.data("/n")).toBe("2a");
+  });
+
+  it("neither reports nor overwrites a znode that replaces its own while it reads an edit", async () => {
+    const adapter = new EditedSuffix();
+    const process = await start();
+    const node = await process.keep("1", adapter.options);
+    trackSettled(node.set("2"));
+    await process.serveUntil("exists");
+    edit("1b");
+    await process.serveUntil("getData");
+    await process.disconnect();
+    const successor = await (await start()).keep("3");
+    await served(successor.set("4c"));
+    await process.reconnect();
+    expect([adapter.suffix, tree.data("/n")]).toEqual(["a", "4c"]);
+  });
 
   it("stores the adapted data, rewrites it after each change, and stops watching at close()", async () => {
     const adapter = new Suffix();
