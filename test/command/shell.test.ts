@@ -165,7 +165,6 @@ describe.skipIf(!isInstalled("script"))("shell on a terminal", () => {
     await shell.waitForOutput("^C");
     shell.type("\u0003");
     await shell.waitForOutput("^C^C");
-    shell.type("\r");
     await eventually(() => shell.stdout.split(prompt("/")).length > 2);
     shell.type("pwd\r");
     await shell.waitForOutput(/pwd\s+\/\s/);

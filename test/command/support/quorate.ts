@@ -3,7 +3,7 @@ import { vi } from "vitest";
 import { call } from "../../../packages/quorate/test/support/call.ts";
 import { type ProcessOptions, type Result, RunningProcess } from "../../support/running-process.ts";
 
-const bin = fileURLToPath(new URL("../../../packages/quorate/bin/quorate.js", import.meta.url));
+export const bin: string = fileURLToPath(new URL("../../../packages/quorate/bin/quorate.js", import.meta.url));
 
 export interface QuorateOptions extends ProcessOptions {
   readonly connect?: string;

@@ -7,8 +7,9 @@ import type { Command } from "commander";
 import { enclosingShell } from "./enclosing-shell.ts";
 import { CommandError, codeOf, ExitStatus, statusOfSignal } from "./exit-status.ts";
 import type { Interrupt } from "./interrupt.ts";
+import { jobInOwnGroup, jobInSharedGroup } from "./job.ts";
 import { parseDuration } from "./option-values.ts";
-import { messageOf } from "./output.ts";
+import { messageOf, type Output } from "./output.ts";
 import type { Run } from "./run.ts";
 import { safeLine } from "./safe-text.ts";
 import { spawnProgram } from "./spawn.ts";
@@ -26,14 +27,16 @@ export interface ChildOptions {
   readonly killAfterMs: number;
   /** The source of signals, such as Ctrl-C, to forward to the child. */
   readonly interrupt: Interrupt;
+  /** Reports the wait for the processes that outlive the child. */
+  readonly out?: Pick<Output, "note">;
   /** Runs before a signal is forwarded to the child. */
   readonly beforeForwarding?: () => Promise<void>;
 }
 
 /**
  * Runs a command with inherited stdio and resolves with its exit status. It never resolves before the command has
- * exited, so the caller cannot release its lease too early. Windows has no signals: there, stopping the command
- * terminates its process tree immediately.
+ * exited, so the caller cannot release its lease too early. After a signal, it also waits for the rest of the child's
+ * process group. Windows has no signals: there, stopping the command terminates its process tree immediately.
  *
  * @throws CommandError if the command cannot be started, or the abort reason if a signal arrived first
  */
@@ -44,11 +47,14 @@ export async function runChild(argv: readonly string[], options: ChildOptions): 
   // signals also reach its descendants.
   const isWindows = process.platform === "win32";
   const hasOwnGroup = !isWindows && !isatty(0);
+  using _signals = options.interrupt.guardChild(hasOwnGroup, () => send("SIGKILL"));
+  const commandId = `${process.pid}-${process.hrtime.bigint()}`;
   const child = spawnProgram(program, args, {
     stdio: [options.input === undefined ? inheritedStdin(!isatty(0)) : "pipe", "inherit", "inherit"],
-    env: { ...process.env, ...options.env },
+    env: { ...process.env, ...options.env, QUORATE_COMMAND_ID: commandId },
     detached: hasOwnGroup,
   });
+  const job = hasOwnGroup ? jobInOwnGroup(child) : jobInSharedGroup(child, `QUORATE_COMMAND_ID=${commandId}`);
   const ended = exitStatusOf(child, program);
   // The child may exit without reading all of its input.
   child.stdin?.on("error", () => {}).end(options.input);
@@ -57,7 +63,7 @@ export async function runChild(argv: readonly string[], options: ChildOptions): 
   const send = (signal: NodeJS.Signals): void => {
     isKilled ||= signal === "SIGKILL";
     if (isWindows) terminations.push(killProcessTree(child));
-    else sendSignal(child, hasOwnGroup, signal);
+    else job.kill(signal);
   };
   let timer: NodeJS.Timeout | undefined;
   const onLost = (): void => {
@@ -66,11 +72,9 @@ export async function runChild(argv: readonly string[], options: ChildOptions): 
   };
   // A signal that is delivered by the next event loop iteration may have been sent before the child existed.
   let isNew = true;
-  setImmediate(() =>
-    setImmediate(() => {
-      isNew = false;
-    }),
-  );
+  void pendingSignals().then(() => {
+    isNew = false;
+  });
   const onInterrupt = async (): Promise<void> => {
     const { received = "SIGTERM" } = options.interrupt;
     // The terminal sends Ctrl-C to every process in its foreground group.
@@ -89,11 +93,18 @@ export async function runChild(argv: readonly string[], options: ChildOptions): 
   // A second Ctrl-C exits this process immediately. The child must not keep running without the lease.
   const onExit = (): void => send("SIGKILL");
   process.once("exit", onExit);
-  // A shell exits on SIGTERM without waiting for its children, which may still need the SIGKILL.
-  const awaitsKill = (): boolean => timer !== undefined && !isKilled && sendSignal(child, hasOwnGroup, 0);
+  // A shell exits on a signal without waiting for its children.
+  const isStopping = (): boolean => subscriptions.some(([signal]) => signal.aborted) && !isKilled && job.isRunning();
   try {
     const status = await ended;
-    while (awaitsKill()) await pause(pollIntervalMs);
+    // Ctrl-C reaches both processes, and the child's exit may be reported first.
+    await pendingSignals();
+    for (let polls = 0; isStopping(); polls++) {
+      if (polls === 1 && !options.leaseSignal.aborted) {
+        options.out?.note("waiting for the rest of the command's process group to exit; a second signal kills it");
+      }
+      await pause(pollIntervalMs);
+    }
     return status;
   } finally {
     process.off("exit", onExit);
@@ -108,17 +119,9 @@ function inheritedStdin(isScript: boolean): "inherit" | "ignore" {
   return isScript && enclosingShell.getStore() !== undefined ? "ignore" : "inherit";
 }
 
-/** A process group outlives the child, and its id is not reused while it has members. @returns whether a process was reached */
-function sendSignal(child: ChildProcess, hasOwnGroup: boolean, signal: NodeJS.Signals | 0): boolean {
-  const hasExited = child.exitCode !== null || child.signalCode !== null;
-  if (child.pid === undefined || (hasExited && !hasOwnGroup)) return false;
-  try {
-    return process.kill(hasOwnGroup ? -child.pid : child.pid, signal);
-  } catch (error) {
-    // macOS reports EPERM for a group that has only zombies.
-    if (hasExited || (error as NodeJS.ErrnoException).code === "ESRCH") return false;
-    throw error;
-  }
+/** Resolves after the event loop has delivered the signals that this process has already received. */
+function pendingSignals(): Promise<void> {
+  return new Promise((resolve) => setImmediate(() => setImmediate(resolve)));
 }
 
 function exitStatusOf(child: ChildProcess, program: string): Promise<number> {
@@ -185,7 +188,7 @@ export async function runUnderLease(
   const onEnded = (): void => out.warn(`${messageOf(leaseSignal.reason)}; stopping the command`);
   leaseSignal.addEventListener("abort", onEnded, { once: true });
   try {
-    const status = await runChild(argv, { ...extra, env, leaseSignal, killAfterMs, interrupt });
+    const status = await runChild(argv, { ...extra, env, leaseSignal, killAfterMs, interrupt, out });
     if (leaseSignal.aborted) throw ended("while");
     return status;
   } finally {

@@ -5,9 +5,33 @@ import { ExitStatus, statusOfSignal } from "./exit-status.ts";
 const signals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
 /**
+ * The other signals that end Node.js; a listener has no effect on a platform that lacks its signal. SIGSEGV, SIGBUS, SIGFPE
+ * and SIGILL are omitted, because a listener would turn a crash into an endless loop.
+ */
+const fatalSignals: readonly NodeJS.Signals[] = [
+  "SIGQUIT",
+  "SIGUSR2",
+  "SIGALRM",
+  "SIGVTALRM",
+  "SIGXCPU",
+  "SIGABRT",
+  "SIGTRAP",
+  "SIGSYS",
+  "SIGPOLL",
+  "SIGPWR",
+  "SIGSTKFLT",
+  // V8's profiler takes its samples with SIGPROF.
+  ...(/--(cpu[-_])?prof\b/.test([...process.execArgv, process.env["NODE_OPTIONS"]].join(" "))
+    ? []
+    : ["SIGPROF" as const]),
+];
+
+const suspendSignals = ["SIGTSTP", "SIGTTIN", "SIGTTOU"] as const;
+
+/**
  * Turns Ctrl-C and similar signals into an AbortSignal, so that commands can release their locks. A second signal exits
  * immediately, in case a release hangs; the server then releases everything when the session expires. Inside
- * `quorate shell`, a second signal is ignored, and Ctrl-\\ ends the process.
+ * `quorate shell`, a second signal only kills a running child; without a child, Ctrl-\\ ends the process.
  */
 export class Interrupt {
   readonly #controller = new AbortController();
@@ -15,6 +39,7 @@ export class Interrupt {
   readonly #onStdoutClosed = (): void => this.#abort(stdoutClosed.reason as number, "stdout was closed");
   readonly #ignored = new Set<NodeJS.Signals>();
   readonly #isInShell = enclosingShell.getStore() !== undefined;
+  #killChild: (() => void) | undefined;
   #status: number | undefined;
   /** The signal that was received. */
   received: NodeJS.Signals | undefined;
@@ -48,6 +73,26 @@ export class Interrupt {
     }
   }
 
+  /**
+   * Until disposal, treats the signals that would end this process like SIGTERM, so that a child does not outlive it.
+   *
+   * @param hasOwnGroup also ignores the signals that suspend this process, because the child would keep running
+   * @param kill called on a second signal inside `quorate shell`
+   */
+  guardChild(hasOwnGroup: boolean, kill: () => void): Disposable {
+    const names = process.platform === "win32" ? (["SIGBREAK"] as const) : fatalSignals;
+    const handlers = new Map(names.map((name) => [name, () => this.#onSignal(name)]));
+    if (hasOwnGroup) for (const name of suspendSignals) handlers.set(name, () => {});
+    for (const [name, handler] of handlers) process.on(name, handler);
+    this.#killChild = kill;
+    return {
+      [Symbol.dispose]: () => {
+        this.#killChild = undefined;
+        for (const [name, handler] of handlers) process.off(name, handler);
+      },
+    };
+  }
+
   close(): void {
     for (const [name, handler] of this.#handlers) process.off(name, handler);
     stdoutClosed.removeEventListener("abort", this.#onStdoutClosed);
@@ -57,7 +102,7 @@ export class Interrupt {
     if (this.#ignored.has(name)) return;
     const status = statusOfSignal(constants.signals[name]);
     if (this.#status !== undefined) {
-      if (this.#isInShell) return;
+      if (this.#isInShell) return this.#killChild?.();
       process.exit(status);
     }
     this.received = name;

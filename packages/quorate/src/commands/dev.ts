@@ -53,6 +53,7 @@ export function dev(): Command {
           leaseSignal,
           killAfterMs: 0,
           interrupt,
+          out,
         });
       }
       out.event({ connectString, port }, `export QUORATE_CONNECT=${connectString}`);

@@ -71,6 +71,7 @@ export function register(): Command {
           leaseSignal: never,
           killAfterMs: 0,
           interrupt,
+          out,
           beforeForwarding: () => registration.unregister(),
         });
       };

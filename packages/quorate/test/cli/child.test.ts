@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { access, mkdtemp, rm } from "node:fs/promises";
 import { syncBuiltinESMExports } from "node:module";
 import { type AddressInfo, createServer, type Socket } from "node:net";
-import { tmpdir } from "node:os";
+import { constants, tmpdir } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import tty from "node:tty";
@@ -76,4 +76,41 @@ test("runChild() kills a descendant that ignores SIGTERM after the lease is lost
   lease.abort();
   // The connection ends when the shell's child exits.
   expect(await Promise.all([running, text(socket)])).toEqual([143, ""]);
+});
+
+const fatalSignals = [
+  "SIGQUIT",
+  "SIGUSR2",
+  "SIGALRM",
+  "SIGVTALRM",
+  "SIGPROF",
+  "SIGXCPU",
+  "SIGABRT",
+  "SIGTRAP",
+  "SIGSYS",
+  "SIGPOLL",
+  "SIGPWR",
+  "SIGSTKFLT",
+] as const;
+
+test.each(fatalSignals.filter((name) => name in constants.signals))("runChild() forwards %s", async (name) => {
+  skipWithout("POSIX signals");
+  // Several of these signals would write a core file.
+  const kill = process.kill.bind(process);
+  const sent = vi.spyOn(process, "kill").mockImplementation((pid) => kill(pid, "SIGKILL"));
+  const listeners = process.listenerCount(name);
+  const running = runChild(["sleep", "60"], options);
+  expect(process.emit(name)).toBe(true);
+  await running;
+  expect(sent).toHaveBeenCalledWith(expect.any(Number), name);
+  expect(process.listenerCount(name)).toBe(listeners);
+});
+
+test.each(["SIGTSTP", "SIGTTIN", "SIGTTOU"] as const)("runChild() ignores %s without a terminal", async (name) => {
+  skipWithout("POSIX signals");
+  vi.mocked(tty.isatty).mockReturnValue(false);
+  const running = runChild(["true"], options);
+  expect(process.emit(name)).toBe(true);
+  expect(await running).toBe(0);
+  expect(interrupt.signal.aborted).toBe(false);
 });

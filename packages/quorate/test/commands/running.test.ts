@@ -67,7 +67,7 @@ test("register unregisters the instance before it signals the command", async ()
   const asked: boolean[] = [];
   const { kill } = process;
   const spy = vi.spyOn(process, "kill").mockImplementation((pid, signal) => {
-    asked.push(isThere());
+    if (signal !== 0) asked.push(isThere());
     return kill.call(process, pid, signal);
   });
   try {

@@ -1,0 +1,157 @@
+import { spawnSync } from "node:child_process";
+import { once } from "node:events";
+import { writeFile } from "node:fs/promises";
+import { type AddressInfo, createServer, type Socket } from "node:net";
+import { join } from "node:path";
+import { connect } from "@quorate/core";
+import { beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { isInstalled } from "../../scripts/environment/packages.mjs";
+import { eventually } from "../support/eventually.ts";
+import { contendersAt } from "../support/lock-queue.ts";
+import { platformHas } from "../support/platform.ts";
+import { RunningProcess } from "../support/running-process.ts";
+import { useServer } from "../support/use-server.ts";
+import { bin, called, QuorateProcess } from "./support/quorate.ts";
+
+let options: { readonly connect: string; readonly cwd: string };
+
+useServer((scene) => {
+  options = { ...scene.options, cwd: scene.directory };
+});
+
+const waiting = "waiting for the rest of the command's process group";
+
+beforeAll(async () => {
+  const worker = `for (const name of ["SIGTERM", "SIGINT", "SIGHUP", "SIGQUIT", "SIGUSR2"]) process.on(name, () => console.log("got", name));
+    require("net").connect(Number(process.argv[2]), "127.0.0.1").resume();`;
+  await writeFile(join(options.cwd, "worker.cjs"), worker);
+  const script = `trap 'exit 7' TERM INT QUIT USR2; echo "parent $PPID."; "${process.execPath}" worker.cjs $1 & wait`;
+  await writeFile(join(options.cwd, "job.sh"), script);
+});
+
+/** A script that exits with 7 on a signal. Its worker ignores signals, and runs as long as its connection is open. */
+async function createJob() {
+  const listener = createServer().listen(0, "127.0.0.1");
+  onTestFinished(() => void listener.close());
+  await once(listener, "listening");
+  const connection = once(listener, "connection") as Promise<[Socket]>;
+  return {
+    argv: ["sh", "job.sh", String((listener.address() as AddressInfo).port)],
+    async started() {
+      const [socket] = await connection;
+      const finish = (): void => void socket.end();
+      return { finish, exited: once(socket.resume(), "close"), [Symbol.dispose]: finish };
+    },
+  };
+}
+
+test.each([
+  ["lock /term", "SIGTERM", 7],
+  ["lock /quit", "SIGQUIT", 7],
+  ["lock /usr2", "SIGUSR2", 7],
+  ["lead /lead", "SIGTERM", 7],
+  ["schedule /schedule --every 1s", "SIGTERM", 143],
+  ["queue work /queue", "SIGTERM", 143],
+  ["register orders", "SIGTERM", 7],
+  ["dev --port 0", "SIGTERM", 7],
+] as const)("%s waits for the worker of a script after %s", async (line, signal, status) => {
+  if (line.startsWith("queue")) await called(["queue", "put", "/queue", "{}"], options);
+  const job = await createJob();
+  await using running = new QuorateProcess([...line.split(" "), "--", ...job.argv], options);
+  using worker = await job.started();
+  running.kill(signal);
+  await running.waitForOutput(`got ${signal}`);
+  await running.waitForOutput(waiting);
+  const path = /^(?:lock|lead) (.*)/.exec(line)?.[1];
+  if (path !== undefined) {
+    await using client = await connect(options.connect);
+    expect(await contendersAt(client, path)).toHaveLength(1);
+  }
+  worker.finish();
+  expect(await running.result).toMatchObject({ status });
+  expect(running.stderr.split(waiting)).toHaveLength(2);
+});
+
+test("lock kills the remaining worker on a second signal", async () => {
+  const job = await createJob();
+  await using running = new QuorateProcess(["lock", "/twice", "--", ...job.argv], options);
+  using worker = await job.started();
+  running.kill("SIGTERM");
+  await running.waitForOutput(waiting);
+  running.kill("SIGQUIT");
+  await worker.exited;
+  expect(await running.result).toMatchObject({ status: 131 });
+});
+
+test("lock kills the remaining worker if the lock is lost during the wait", async () => {
+  await using client = await connect(options.connect);
+  const job = await createJob();
+  await using running = new QuorateProcess(["lock", "/lost", "--kill-after", "50ms", "--", ...job.argv], options);
+  using worker = await job.started();
+  running.kill("SIGTERM");
+  await running.waitForOutput(waiting);
+  await client.delete(`/lost/${(await contendersAt(client, "/lost"))[0]}`);
+  await worker.exited;
+  expect(await running.result).toMatchObject({ status: 143, stderr: expect.stringContaining("stopping the command") });
+});
+
+test("lock does not wait for a background process if the command exits by itself", async () => {
+  const job = await createJob();
+  const script = `${job.argv.join(" ")} >/dev/null 2>&1 &`;
+  await using running = new QuorateProcess(["lock", "/itself", "--", "sh", "-c", script], options);
+  using _worker = await job.started();
+  expect(await running.result).toMatchObject({ status: 0 });
+});
+
+const asInit = ["--pid", "--kill-child", "--mount-proc"];
+
+test.skipIf(spawnSync("unshare", [...asInit, "true"]).status !== 0)(
+  "lock does not wait for zombies as PID 1",
+  async () => {
+    const job = await createJob();
+    const argv = [process.execPath, bin, "lock", "/init", "--connect", options.connect, "--", ...job.argv];
+    await using running = new RunningProcess("unshare", [...asInit, ...argv], options);
+    using worker = await job.started();
+    spawnSync("pkill", ["-TERM", "-P", String(running.pid)]);
+    await running.waitForOutput(waiting);
+    worker.finish();
+    expect(await running.result).toMatchObject({ status: 7 });
+  },
+);
+
+describe.skipIf(!isInstalled("script") || !platformHas("/proc"))("on a terminal", () => {
+  const onTerminal = (line: string): RunningProcess =>
+    new RunningProcess("script", ["-qec", `trap : INT; "${process.execPath}" "${bin}" ${line}`, "/dev/null"], {
+      cwd: options.cwd,
+      env: { QUORATE_CONNECT: options.connect, SHELL: "/bin/sh" },
+      isTypedTo: true,
+    });
+
+  test.each(["SIGINT", "SIGTERM"])("lock waits for the worker after %s, but not for its pipeline", async (signal) => {
+    const job = await createJob();
+    await using running = onTerminal(`lock /${signal} -- ${job.argv.join(" ")} | (trap '' INT; cat; echo piped)`);
+    using worker = await job.started();
+    const pid = await eventually(() => /parent (\d+)\./.exec(running.stdout)?.[1]);
+    if (signal === "SIGINT") running.type("\x03");
+    else process.kill(Number(pid), signal);
+    await running.waitForOutput(`got ${signal}`);
+    await running.waitForOutput(waiting);
+    worker.finish();
+    expect((await running.result).stdout).toContain("piped");
+  });
+
+  test("shell kills the remaining worker on a second Ctrl-C, and continues", async () => {
+    const job = await createJob();
+    await using running = onTerminal("shell --no-history");
+    await running.waitForOutput("/> ");
+    running.type(`lock /shell -- ${job.argv.join(" ")}\n`);
+    using worker = await job.started();
+    running.type("\x03");
+    await running.waitForOutput(waiting);
+    running.type("\x03");
+    await worker.exited;
+    await running.waitForOutput(/kills it.*\/> /s);
+    running.type("quit\n");
+    expect(await running.result).toMatchObject({ status: 0 });
+  });
+});
