@@ -7,7 +7,6 @@ import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { createSecureContext } from "node:tls";
 import { connect } from "@quorate/core";
-import { timers } from "@quorate/core/internal";
 import { ServiceRegistry, weighted } from "@quorate/registry";
 import { createDispatcher, type DispatcherOptions } from "@quorate/registry/undici";
 import * as undici from "undici";
@@ -260,13 +259,6 @@ describe("TLS", async () => {
     const results = await Promise.allSettled(Array.from({ length }, () => read(dispatcher, "orders", { reset: true })));
     return results.flatMap((result) => (result.status === "rejected" ? [result.reason.code as string] : []));
   }
-  /** Stops the monotonic clock, and returns a function that advances it. */
-  function stopClock(): (ms: number) => void {
-    let now = performance.now();
-    const spy = vi.spyOn(timers.performance, "now").mockImplementation(() => now);
-    onTestFinished(() => spy.mockRestore());
-    return (ms) => void (now += ms);
-  }
 
   test.for([
     ["the address", address],
@@ -300,18 +292,9 @@ describe("TLS", async () => {
     expect(await errorsOf(trusting({ connections: 4 }), 5)).toEqual(["ECONNRESET"]);
   });
 
-  test("sends the other concurrent requests if the server resets the handshakes of the first two", async () => {
+  test("does not keep concurrent requests waiting if the server resets the handshakes of the first two", async () => {
     reset(await serveTls(address), 1, 2, 3, 4);
-    stopClock();
-    expect(await errorsOf(trusting({ connections: 2 }), 6)).toEqual(["ECONNRESET", "ECONNRESET"]);
-  });
-
-  test("rejects all concurrent requests after two of them if the server resets each handshake slowly", async () => {
-    const server = await serveTls(address);
-    const advance = stopClock();
-    reset(server, 1, 2, 3, 4);
-    server.on("connection", () => advance(600));
-    expect(await errorsOf(trusting(), 6)).toHaveLength(6);
+    expect(await errorsOf(trusting({ connections: 2 }), 6)).toEqual(Array.from({ length: 6 }, () => "ECONNRESET"));
   });
 
   test("rejects all concurrent requests after two of them have failed with the same error", async () => {

@@ -1,4 +1,3 @@
-import { timers } from "@quorate/core/internal";
 import type { Dispatcher } from "undici";
 import * as undici from "undici";
 import type { ServiceInstance } from "../entry/service-instance.ts";
@@ -11,11 +10,8 @@ import { isAbortOf, signalOf, WaitingRequests } from "./waiting-requests.ts";
  */
 const replacesStuckClients = "RoundRobinPool" in undici;
 
-/** The errors of a probe that also fail the requests that waited for it. */
+/** The errors of a probe that also fail the requests that waited for it. Others must occur twice. */
 const sharedErrors: ReadonlySet<unknown> = new Set(["ERR_TLS_CERT_ALTNAME_INVALID", "UND_ERR_CONNECT_TIMEOUT"]);
-
-/** How long requests keep waiting for their turn after a failed probe. Otherwise slow failures would add up. */
-const maxProbingMs = 1_000;
 
 /** A request to an instance over TLS. */
 export interface TlsRequest {
@@ -36,12 +32,6 @@ interface Probe {
   readonly outcome: Promise<Error | undefined>;
 }
 
-/** The first failed probe that a request waited for. */
-interface ProbeFailure {
-  readonly error: NodeJS.ErrnoException;
-  readonly at: number;
-}
-
 /**
  * Accepts a certificate for the URL's name or for the instance's address. A request can choose only one name to verify,
  * and the TLS options belong to the dispatcher that sends it. So a failed handshake is retried once with the other name.
@@ -57,7 +47,8 @@ export class ServerNames {
   readonly #probes = new Map<unknown, Probe>();
   readonly #waiting = new WaitingRequests();
 
-  dispatch(tls: TlsRequest, earlier?: ProbeFailure): void {
+  /** @param earlier the error of a probe that the request has already waited for */
+  dispatch(tls: TlsRequest, earlier?: Error): void {
     const { origin } = tls.request;
     const probe = this.#probes.get(origin);
     if (probe !== undefined) {
@@ -97,11 +88,13 @@ export class ServerNames {
     }
   }
 
-  #resume(tls: TlsRequest, probe: TlsRequest, error: Error | undefined, earlier: ProbeFailure | undefined): void {
+  /** One more probe follows a transient error. A probe for each request would add up the times of slow failures. */
+  #resume(tls: TlsRequest, probe: TlsRequest, error: Error | undefined, earlier: Error | undefined): void {
     if (error === undefined || tls.instance !== probe.instance || isCausedBy(probe.request, error)) {
       this.dispatch(tls, earlier);
     } else if (isShared(error, earlier)) tls.fail(error);
-    else this.dispatch(tls, earlier ?? { error, at: timers.performance.now() });
+    else if (earlier === undefined) this.dispatch(tls, error);
+    else this.#send(tls);
   }
 
   /** @param settled called when the request starts, and when it ends */
@@ -187,12 +180,11 @@ function isCausedBy(request: Dispatcher.DispatchOptions, error: NodeJS.ErrnoExce
 }
 
 /** Whether a probe's error also fails a request that waited for it. */
-function isShared(error: NodeJS.ErrnoException, earlier: ProbeFailure | undefined): boolean {
+function isShared(error: NodeJS.ErrnoException, earlier: NodeJS.ErrnoException | undefined): boolean {
   if (sharedErrors.has(error.code)) return true;
   if (earlier === undefined) return false;
   // An error without a code may come from an interceptor, and apply to only one request.
-  const isPermanent = error.code !== undefined && error.code === earlier.error.code && !isInterrupted(error);
-  return isPermanent || timers.performance.now() - earlier.at > maxProbingMs;
+  return (error.code !== undefined && error.code === earlier.code) || (isInterrupted(error) && isInterrupted(earlier));
 }
 
 /** undici does not read a stream before the handshake has ended, but the stream can fail by itself. */
