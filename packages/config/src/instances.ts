@@ -103,7 +103,7 @@ export function isEqual(first: unknown, second: unknown, comparison: Comparison)
   const equal = (a: unknown, b: unknown): boolean => {
     if (a === b || !isObject(a) || !isObject(b)) return Object.is(a, b);
     if (Object.getPrototypeOf(a) !== Object.getPrototypeOf(b)) return false;
-    if (ArrayBuffer.isView(a) || types.isAnyArrayBuffer(a)) return isDeepStrictEqual(a, b);
+    if (hasNativeState(a)) return isDeepStrictEqual(a, b);
     if (types.isDate(a) && types.isDate(b) && !Object.is(a.getTime(), b.getTime())) return false;
     const known = results.get(a) ?? new Map<object, boolean>();
     if (!known.has(b)) {
@@ -116,12 +116,12 @@ export function isEqual(first: unknown, second: unknown, comparison: Comparison)
   const equalObjects = (a: object, b: object): boolean => {
     const [ofA, ofB] = [read(a), read(b)];
     if (ofA.text !== ofB.text) return false;
+    if (comparison !== "result" && inputs.has(a) && inputs.has(b) && !equal(inputs.get(a), inputs.get(b))) return false;
     // Only the result of toJSON() would be written.
     if (comparison !== "versions" && ofA.json !== undefined) return true;
     const isOpaque = ofA.isPrivate && ofA.text === undefined;
     if (comparison === "versions" && isOpaque && (ofA.fields.size === 0 || inputs.get(a) === undefined)) return false;
     if (comparison === "draft" && isOpaque && inputs.has(a) !== inputs.has(b)) return false;
-    if (comparison !== "result" && inputs.has(a) && inputs.has(b) && !equal(inputs.get(a), inputs.get(b))) return false;
     if (equalFields(ofA, ofB)) return true;
     if (comparison === "versions" || !isShared(a)) return false;
     // The callback may have printed an instance that caches its text. Printing both makes their fields equal again.
@@ -146,6 +146,12 @@ export function withInstancesOf(value: unknown, twin: unknown, around: readonly 
   if (Array.isArray(value)) return value.map(part);
   if (!isPlainObject(value)) return value;
   return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, part(item, key)]));
+}
+
+/** Whether only Node.js can compare the object's content. */
+function hasNativeState(item: object): boolean {
+  const { isAnyArrayBuffer, isArrayBufferView, isCryptoKey, isKeyObject, isNativeError } = types;
+  return [isAnyArrayBuffer, isArrayBufferView, isCryptoKey, isKeyObject, isNativeError].some((is) => is(item));
 }
 
 function stateOf(item: object): State {

@@ -1,3 +1,4 @@
+import { createSecretKey } from "node:crypto";
 import { createRequire } from "node:module";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import * as z from "zod";
@@ -142,4 +143,16 @@ test("update() writes a field that the callback adds to an instance, even if toS
   const { config, stored } = await watcherOf(schema, { endpoint: {}, range: "1" });
   await config.update((draft) => void (draft.endpoint.port = 80));
   expect(await stored()).toEqual({ endpoint: { port: 80 }, range: "1" });
+});
+
+test("update() removes the right item from a list of instances with the same toJSON()", async () => {
+  const { config, stored } = await watcherOf(z.array(z.string().transform((text) => new Redacted(text))), ["1", "2"]);
+  await config.update((draft) => void draft.shift());
+  expect(await stored()).toEqual(["2"]);
+});
+
+test("a tree reports a rotated KeyObject under a key that the schema renames", async () => {
+  const stored = schemaOf((text) => createSecretKey(Buffer.from(text)));
+  const schema = stored.transform(({ limit, item }) => ({ limit, renamed: item }));
+  expect(await reportedKeys(schema)).toEqual(["limit", "renamed"]);
 });
