@@ -1,5 +1,6 @@
 import { connect } from "@quorate/core";
 import { Mutex } from "@quorate/lock";
+import { Queue } from "@quorate/sync";
 import { EmbeddedServer } from "@quorate/testing";
 import { expect, test } from "vitest";
 
@@ -24,4 +25,16 @@ test.for(["/", "/locks/a"])("a chroot that a lock on %s has created stays when i
   server.reapContainers();
   await using root = await connect(server.connectString);
   expect(await root.children("/team")).toEqual([]);
+});
+
+test("a chroot that a queue on / has created stays when it is empty", async () => {
+  await using server = await EmbeddedServer.start();
+  await using client = await connect(`${server.connectString}/app`);
+  const queue = new Queue(client, "/");
+  await queue.put(1);
+  await (await queue.take()).ack();
+  await client.close();
+  for (let level = 0; level < 4; level++) server.reapContainers();
+  await using root = await connect(server.connectString);
+  expect(await root.children("/app")).toEqual([]);
 });

@@ -60,7 +60,8 @@ async function makeDirectory(
   session: Session,
   path: string,
   options: CreateOptions,
-  isContainer = true,
+  // The root is the chroot, which must stay.
+  isContainer = path !== "/",
 ): Promise<void> {
   try {
     await session.create(
