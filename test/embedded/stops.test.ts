@@ -341,6 +341,16 @@ describe.for(["leaderLatch.run()", "shards.run()"] as const)("after a drain, %s"
       (held) => sleep(drainTimeoutMs + 1_000).then(() => write(held)),
       [abandoned, failed],
     ],
+    [
+      "warns of a final write that its own timeout aborts",
+      (_, client) => client.set("/checkpoint", "", { signal: AbortSignal.abort(new DOMException("", "TimeoutError")) }),
+      [failed],
+    ],
+    [
+      "does not warn of an error that wraps the abort",
+      ({ signal }, client) => client.get("/", { signal }).catch((cause) => Promise.reject(new Error("", { cause }))),
+      [],
+    ],
     ["does not warn of the signal's reason", async ({ signal }) => signal.throwIfAborted(), []],
     ["does not warn of a request that the signal aborts", ({ signal }, client) => client.get("/", { signal }), []],
   ])("%s", ([, lastStep, expected]) =>

@@ -3,7 +3,6 @@ import {
   cleanupTimeoutMs,
   drainOf,
   elapsedSince,
-  isCancellation,
   type NodeLease,
   nodeName,
   pause,
@@ -28,7 +27,7 @@ import { controlPath, decodeControl, noControl, pausedSince, pendingTriggers } f
 import { ControlWatch } from "./control-watch.ts";
 import { maxAheadMs, nextStep, type ScheduleSettings } from "./next-step.ts";
 import { storedError } from "./run-details.ts";
-import { type CallbackResult, invoke, type ScheduledRun } from "./scheduled-run.ts";
+import { type CallbackResult, invoke, isCancellation, type ScheduledRun } from "./scheduled-run.ts";
 import { marker, Seniority } from "./seniority.ts";
 import { timesOf } from "./spec.ts";
 import type { RunOutcome, StoredRun } from "./state.ts";

@@ -86,3 +86,13 @@ export async function invoke(
   const isVisible = isChecked || (isObserved && lease.signal.aborted);
   return { failure, loss: { isVisible, isBlocked: (reportedAfterMs ?? overdueMs()) >= blockedMs } };
 }
+
+/** Whether a callback threw this value because `signal` aborted. */
+export function isCancellation(error: unknown, signal: AbortSignal): boolean {
+  try {
+    const { name, cause } = Object(error) as Partial<Error>;
+    return error === signal.reason || cause === signal.reason || name === "AbortError" || name === "AbortedError";
+  } catch {
+    return false;
+  }
+}

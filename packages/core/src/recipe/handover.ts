@@ -55,15 +55,17 @@ export function waitForCallback({ ended, drainTimeoutMs, subject, logger, ref }:
  */
 export function logLateError(error: unknown, signal: AbortSignal, subject: string, logger: Logger): void {
   // After a blocked event loop, `assertHeld()` reports the loss before the signal does.
-  const isStop = signal.aborted ? isCancellation(error, signal) : error instanceof LeaseLostError;
+  const isStop = signal.aborted ? isCausedBy(error, signal) : error instanceof LeaseLostError;
   logger[isStop ? "debug" : "warn"](`the callback of ${subject} failed after it was asked to stop`, { error });
 }
 
-/** Whether a callback threw this value because `signal` aborted. */
-export function isCancellation(error: unknown, signal: AbortSignal): boolean {
+/** A request with a timeout of its own also rejects with an AbortError, so a name counts only without a cause. */
+function isCausedBy(error: unknown, signal: AbortSignal, depth = 0): boolean {
+  if (error === signal.reason) return true;
   try {
-    const { name, cause } = Object(error) as Partial<Error>;
-    return error === signal.reason || cause === signal.reason || name === "AbortError" || name === "AbortedError";
+    const { name = "", cause } = Object(error) as Partial<Error>;
+    if (cause === undefined) return ["AbortError", "AbortedError", "CanceledError"].includes(name);
+    return depth < 5 && isCausedBy(cause, signal, depth + 1);
   } catch {
     return false;
   }
