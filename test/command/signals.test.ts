@@ -140,6 +140,18 @@ describe.skipIf(!isInstalled("script") || !platformHas("/proc"))("on a terminal"
     expect((await running.result).stdout).toContain("piped");
   });
 
+  test("lock does not signal a worker whose script forwards a signal itself", async () => {
+    const job = await createJob();
+    const script = `trap 'kill -USR2 $!; wait' TERM; echo "parent $PPID."; "${process.execPath}" worker.cjs $1 & wait`;
+    await writeFile(join(options.cwd, "forwarding.sh"), script);
+    await using running = onTerminal(`lock /forwarding -- ${job.argv.with(1, "forwarding.sh").join(" ")}`);
+    using worker = await job.started();
+    process.kill(Number(await eventually(() => /parent (\d+)\./.exec(running.stdout)?.[1])), "SIGTERM");
+    await running.waitForOutput("got SIGUSR2");
+    worker.finish();
+    expect((await running.result).stdout).not.toContain("got SIGTERM");
+  });
+
   test("shell kills the remaining worker on a second Ctrl-C, and continues", async () => {
     const job = await createJob();
     await using running = onTerminal("shell --no-history");

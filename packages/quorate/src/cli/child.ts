@@ -16,6 +16,8 @@ import { spawnProgram } from "./spawn.ts";
 import { killProcessTree } from "./windows-process-tree.ts";
 
 const pollIntervalMs = 20;
+/** How late a signal can be reported on a busy machine: the thread that has received it may be preempted. */
+const signalDelayMs = 500;
 
 export interface ChildOptions {
   readonly env: Readonly<Record<string, string>>;
@@ -99,6 +101,7 @@ export async function runChild(argv: readonly string[], options: ChildOptions): 
     const status = await ended;
     // Ctrl-C reaches both processes, and the child's exit may be reported first.
     await pendingSignals();
+    if (!hasOwnGroup && job.isRunning()) await pause(signalDelayMs, options.interrupt.signal, options.leaseSignal);
     for (let polls = 0; isStopping(); polls++) {
       if (polls === 1 && !options.leaseSignal.aborted) {
         options.out?.note("waiting for the rest of the command's process group to exit; a second signal kills it");

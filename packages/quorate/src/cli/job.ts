@@ -34,17 +34,25 @@ export function jobInOwnGroup({ pid }: ChildProcess): Job {
  */
 export function jobInSharedGroup(child: ChildProcess, marker: string): Job {
   let members: ProcessStat[] = [];
+  const hasExited = (): boolean => child.exitCode !== null || child.signalCode !== null;
   const findPids = (): number[] => {
     const group = membersOf(statOf("self")?.group).filter(({ isZombie }) => !isZombie);
     const marked = group.filter(({ pid }) => readProc(pid, "environ").split("\0").includes(marker));
     const pids = new Set([...members.filter(isStillRunning), ...marked].map(({ pid }) => pid));
-    if (child.pid !== undefined && child.exitCode === null && child.signalCode === null) pids.add(child.pid);
+    if (child.pid !== undefined && !hasExited()) pids.add(child.pid);
     for (const found of pids) for (const { pid, parent } of group) if (parent === found) pids.add(pid);
     members = group.filter(({ pid }) => pids.has(pid));
     return [...pids];
   };
   return {
     kill(signal) {
+      if (signal !== "SIGKILL" && !hasExited()) {
+        // The child may forward the signal, as npm does, and a second one can cut a worker's shutdown short.
+        findPids();
+        child.once("exit", () => this.kill(signal));
+        if (child.pid !== undefined) sendSignal(child.pid, signal);
+        return;
+      }
       const signalled = new Set<number>();
       for (let pids = findPids(); pids.length > 0; ) {
         for (const pid of pids) {
