@@ -188,11 +188,10 @@ export class Reconnector {
     };
   }
 
-  /** The attempts after a burst make up for the time that it took. */
+  /** After a burst, a SYN without a response is repeated sooner. That interrupts no handshake. */
   #duplicateAfterMs(stage: Attempt["stage"]): number {
     const { duplicateAfterMs, staggerMs } = this.#plan.pace;
-    if (this.#burst === undefined) return duplicateAfterMs;
-    return stage === "connecting" ? staggerMs : 0.9 * duplicateAfterMs;
+    return this.#burst !== undefined && stage === "connecting" ? staggerMs : duplicateAfterMs;
   }
 
   get #ready(): Attempt | undefined {
