@@ -153,3 +153,17 @@ test("a registration reads its entry once for an operator's change, and never fo
   await registration.update({ port: 82 });
   expect([get.mock.calls.length, set.mock.calls.length]).toEqual([1, 2]);
 });
+
+test("update() with a copy of registration.instance keeps a drain that races with it", async () => {
+  const { registration, stored, drainBefore } = await start();
+  drainBefore("set");
+  await registration.update({ ...registration.instance, port: 81 });
+  expect(await stored()).toMatchObject({ enabled: false, port: 81 });
+});
+
+test("the write of another registration with the same id does not count as a drain", async () => {
+  const { client, registration, path, stored } = await start();
+  await client.set(path(), JSON.stringify({ ...orders, enabled: false, registrationTimeUTC: 1 }));
+  await registration.update({ port: 81 });
+  expect(await stored()).toMatchObject({ enabled: true });
+});

@@ -86,8 +86,8 @@ export class EntryAdapter implements DataAdapter {
   #enabledIn(stored: Uint8Array | null, own: ServiceInstance): boolean | undefined {
     try {
       const { enabled, registrationTimeUTC } = decodeInstance(own.path, stored);
-      // Curator takes over a persistent entry with an ordinary write.
-      if (!own.serviceType.startsWith("DYNAMIC") && registrationTimeUTC !== own.registrationTimeUTC) return undefined;
+      // Another registration with the same id can overwrite the entry: one of Curator, or of the same session.
+      if (registrationTimeUTC !== own.registrationTimeUTC) return undefined;
       return this.#hasOwnStatus ? enabledFieldOf(own.path, stored) : enabled;
     } catch {
       return undefined;

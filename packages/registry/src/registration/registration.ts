@@ -168,7 +168,9 @@ export class Registration<Payload = unknown> implements AsyncDisposable {
       const message = "payload must keep Dubbo's @class, because Dubbo's Java consumers fail on any other entry";
       throw new InvalidArgumentError(message, { op: "update", path: before.path });
     }
-    const entry = this.#adapter.encode(changed, "update", details.enabled === undefined ? this.#node.data : undefined);
+    // `{ ...registration.instance, payload }` must not undo an operator's change that has not been read yet.
+    const keepsEnabled = details.enabled === undefined || ("id" in details && changed.enabled === enabled);
+    const entry = this.#adapter.encode(changed, "update", keepsEnabled ? this.#node.data : undefined);
     const hadDefaultAddress = this.#hasDefaultAddress;
     this.#instance = changed;
     this.#hasDefaultAddress &&= details.address === undefined;

@@ -96,8 +96,10 @@ export async function createNode(
         return { kind: "occupied", stat: undefined, error: occupied };
       }
       const owner = await ownership.ownerOf(session, stat);
-      if (owner === "self" && !isInherited) await ownership.readEdit(session, path, stat);
-      if (owner === "self") return { kind: "present", path, stat, isAdopted: replacedAfter === undefined, isInherited };
+      if (owner === "self") {
+        if (!isInherited || ownership.isIntact(stat)) await ownership.readEdit(session, path, stat);
+        return { kind: "present", path, stat, isAdopted: replacedAfter === undefined, isInherited };
+      }
       if (owner === "other") return { kind: "occupied", stat, error };
       if (ownership.isOfOwnSession(stat) && (await ownership.readEdit(session, path, stat))) {
         data = stored.next();
