@@ -3,11 +3,10 @@ import { onBehalfOf, recordCaller } from "../diagnostics/callers.ts";
 import { isPermanentError } from "../errors/classify.ts";
 import { AbortedError, ClosedError } from "../errors/client-errors.ts";
 import { NoAuthError, NoNodeError, NotReadOnlyError } from "../errors/server-errors.ts";
-import { timers } from "../time/timers.ts";
+import { nextImmediate } from "../time/timers.ts";
 import type { Subscription } from "../watch/subscription.ts";
 import type { ZnodeEvent } from "../watch/watch.ts";
 import { joinPath, parentPath } from "../znode/path.ts";
-import { type Pollable, RoundRobin } from "./acl-poller.ts";
 import { type CacheReader, readStatOnly } from "./cache-reader.ts";
 import {
   type CachedNode,
@@ -19,6 +18,7 @@ import {
   overwrittenNodes,
 } from "./cached-node.ts";
 import { ChildCounts, hasSameChildren, type Mark } from "./child-counts.ts";
+import { FeedPoller } from "./feed-poller.ts";
 import { ListWatch } from "./list-watch.ts";
 import { WorkQueue } from "./work-queue.ts";
 
@@ -31,10 +31,10 @@ const concurrency = 512;
  */
 const maxRereadBytes = 2048;
 
-/** A shorter listing costs less than the round trip that could avoid it. */
+/** A resync always lists a root with up to this many children, because checking its stat first would cost more. */
 const maxCheapChildren = 32;
 
-/** Thrown by a task that must be retried together with a failed one. */
+/** Thrown by the read of a child while its parent's read waits for a retry, so that both are retried together. */
 const postponed = new Error("the parent znode has not been read yet");
 
 export interface FeedOptions {
@@ -54,6 +54,16 @@ export interface FeedOptions {
  */
 type Task = "walk" | "visit" | "enter" | "check" | "probe" | "read";
 
+/**
+ * | phase     | activity                                                                     | next phases       |
+ * |-----------|------------------------------------------------------------------------------|-------------------|
+ * | arming    | waits for the watch; ignores events, because the load finds their changes    | comparing; closed |
+ * | comparing | compares the whole scope with the store: the initial load, or a resync       | live; closed      |
+ * | live      | reads the znodes that events report, and polls                               | comparing; closed |
+ * | closed    | ignores the responses that are still in flight                               |                   |
+ */
+type Phase = "arming" | "comparing" | "live" | "closed";
+
 /** Why a read returned no znode. */
 type Absence = "missing" | "unreadable";
 
@@ -63,9 +73,9 @@ type Absence = "missing" | "unreadable";
  * After a gap, the feed compares the whole scope again. The one exception is `eagerDeletesAbove`.
  *
  * The server sends no events for ACL changes, or for znodes that the client has no read permission for. So the feed
- * also polls stored and unreadable znodes ({@link AclPoller}).
+ * also polls stored and unreadable znodes ({@link FeedPoller}).
  */
-export class CacheFeed implements Pollable {
+export class CacheFeed {
   readonly #reader: CacheReader;
   readonly #scope: CacheScope;
   readonly #store: NodeStore;
@@ -75,29 +85,20 @@ export class CacheFeed implements Pollable {
   readonly #work: WorkQueue<Task>;
   readonly #awaitingIdle: (() => void)[] = [];
   readonly #onStaleChange: FeedOptions["onStaleChange"];
+  #phase: Phase = "arming";
   #wasStale = true;
-  #isComplete = false;
   /**
    * Whether the current server has completed a sync since the last gap. If so, its responses are authoritative even if
    * they are older than the store: the ensemble was recreated or restored from a backup, and its zxids went backwards.
    */
   #isSynced = false;
-  /** Whether the store has ignored a response as too old. Only a sync can tell a lagging server from a restored one. */
-  #isAhead = false;
-  #isClosed = false;
-  /** False until the initial read starts. Earlier events are ignored, because that read finds their changes. */
-  #isStarted = false;
   /** Whether the ACL forbids listing the root. */
   #isRootUnlistable = false;
   #hasWarned = false;
   readonly #counts = new ChildCounts();
-  /** Whether the next inconclusive poll of the root has to list it. */
-  #isListingDue = false;
-  /** Whether the known children have replaced the root's listing in the last comparison. */
+  /** Whether the last comparison used the root's known children instead of listing them. */
   #isListingSkipped = false;
-  #hasEventsSincePoll = false;
-  readonly #unreadablePaths = new RoundRobin(() => this.unreadable);
-  readonly #storedPaths = new RoundRobin(() => this.#store.paths());
+  readonly #poller: FeedPoller;
   /**
    * While the cache stores unreadable znodes, watches the child list that contains them. The server does report changes
    * to that list, but each of them costs a listing.
@@ -133,31 +134,40 @@ export class CacheFeed implements Pollable {
     this.#watch = reader.watch(root, { mode, watchAt, signal, listener, onStatus });
     this.#list = new ListWatch(
       (path) => reader.watch(path, { mode: "children", onStatus }),
-      () => this.#work.add("check", root, false),
+      () => this.schedule("check", root),
     );
     this.loaded = new Promise((resolve, reject) => {
       this.#settleLoaded = { resolve, reject };
     });
     this.loaded.catch(() => {});
     this.ended = this.#run(signal);
-    reader.aclPoller.add(this);
+    this.#poller = new FeedPoller(this, scope, store);
+    reader.aclPoller.add(this.#poller);
+  }
+
+  /** Whether the whole scope has been compared with the store, and the watch is armed. */
+  get isLive(): boolean {
+    return this.#phase === "live" && this.#watch.current;
   }
 
   /** Whether the store may differ from the server by more than the changes in flight. */
   get isStale(): boolean {
     const isOutdated = this.#isRootUnlistable || (!this.#scope.unreadable && this.#store.unreadable.size > 0);
-    const isRetrying = this.#work.isRetrying || this.#list.isRetrying;
-    return this.#isClosed || !this.#isComplete || !this.#watch.current || isRetrying || isOutdated;
+    return !this.isLive || this.#work.isRetrying || this.#list.isRetrying || isOutdated;
   }
 
   get unreadable(): readonly string[] {
-    const isRootApart = this.#isRootUnlistable && !this.#store.unreadable.has(this.#scope.root);
-    return [...(isRootApart ? [this.#scope.root] : []), ...this.#store.unreadable, ...this.#omitted.unreadable];
+    const isRootOnlyUnlistable = this.#isRootUnlistable && !this.#store.unreadable.has(this.#scope.root);
+    return [
+      ...(isRootOnlyUnlistable ? [this.#scope.root] : []),
+      ...this.#store.unreadable,
+      ...this.#omitted.unreadable,
+    ];
   }
 
   /** Whether the feed still has to read a reported change or finish a load. */
   get isPending(): boolean {
-    return !this.#isClosed && (!this.#isComplete || !this.#work.isIdle || this.#watch.isRetrying);
+    return this.#phase !== "closed" && (this.#phase !== "live" || !this.#work.isIdle || this.#watch.isRetrying);
   }
 
   /** Resolves when nothing is pending, or when the feed has ended. */
@@ -165,7 +175,7 @@ export class CacheFeed implements Pollable {
     do {
       if (this.isPending) await new Promise<void>((resolve) => this.#awaitingIdle.push(resolve));
       // Yield once, so that events that arrived together with the last response are handled.
-      await new Promise<void>((resolve) => timers.setImmediate(resolve));
+      await nextImmediate();
     } while (this.isPending);
   }
 
@@ -174,54 +184,39 @@ export class CacheFeed implements Pollable {
     await this.#watch.close();
   }
 
-  poll(count: number): void {
-    if (!this.#watch.current || !this.#isComplete) return;
-    const hadEvents = this.#hasEventsSincePoll;
-    this.#hasEventsSincePoll = false;
-    if (this.isPending) {
-      // Without events the server is merely slow, and a listing would add to its load.
-      if (hadEvents) this.#handleInconclusivePoll();
-      return;
-    }
-    const { root } = this.#scope;
-    if (this.#isAhead) return this.#resync();
-    this.#work.add("probe", root, false);
-    for (const path of this.#unreadablePaths.next(count)) this.#work.add(path === root ? "check" : "read", path, false);
-    for (const path of this.#storedPaths.next(Math.max(count - 1, 1))) {
-      if (path !== root && !this.#store.unreadable.has(path)) this.#work.add("probe", path, false);
-    }
-  }
-
   /** Like `settled()`, but also finds unreadable children of the root that no poll has found yet. */
   async probeRoot(): Promise<void> {
     await this.settled();
-    this.#isListingDue = true;
-    this.#work.add("probe", this.#scope.root, false);
+    this.#poller.probeRoot();
     await this.settled();
   }
 
-  /** Changes in flight can hide an unreadable child from a poll, and in a busy directory from every poll. */
-  #handleInconclusivePoll(): void {
-    if (!this.#storesUnreadableChildren) return;
-    if (this.#isListingDue) this.#work.add("check", this.#scope.root, false);
-    this.#isListingDue = !this.#isListingDue;
+  /** Queues a task that neither the initial load nor a resync waits for. */
+  schedule(task: Task, path: string): void {
+    this.#work.add(task, path, false);
   }
 
-  get #storesUnreadableChildren(): boolean {
-    return this.#scope.unreadable && this.#scope.minDepth > 0;
+  /** Syncs, and then compares the whole scope with the store again. */
+  resync(): void {
+    if (this.#phase === "live") this.#phase = "comparing";
+    this.#isSynced = false;
+    this.#poller.isResyncDue = false;
+    this.#work.retryNow();
+    this.#work.add("walk", this.#scope.root, true);
+    this.#statusChanged();
   }
 
   #end(): void {
-    this.#isClosed = true;
-    this.#reader.aclPoller.remove(this);
-    this.#updateListWatch();
+    this.#phase = "closed";
+    this.#reader.aclPoller.remove(this.#poller);
+    this.#list.setPath(undefined);
     this.#work.close();
     this.#statusChanged();
   }
 
   #statusChanged(): void {
     if (!this.isPending) for (const resolve of this.#awaitingIdle.splice(0)) resolve();
-    if (!this.#isStarted || this.#onStaleChange === undefined || this.isStale === this.#wasStale) return;
+    if (this.#onStaleChange === undefined || this.isStale === this.#wasStale) return;
     this.#wasStale = !this.#wasStale;
     this.#onStaleChange(this.#wasStale);
   }
@@ -240,31 +235,34 @@ export class CacheFeed implements Pollable {
   }
 
   #begin(): void {
-    if (this.#isClosed) return;
-    this.#isStarted = true;
+    if (this.#phase === "closed") return;
+    this.#phase = "comparing";
     this.#work.add("visit", this.#scope.root, true);
   }
 
   #handleEvent({ type, path }: ZnodeEvent): void {
-    if (!this.#isStarted) return;
-    this.#hasEventsSincePoll = true;
+    if (this.#phase === "arming") return;
+    this.#poller.hasNewEvents = true;
     const overwritten = type === "dataChanged" ? this.#store.get(path) : undefined;
     if (overwritten !== undefined) overwrittenNodes.add(overwritten);
     if (type === "created" || type === "deleted") {
       this.#counts.count(type, depthOf(this.#scope, path) === 1);
       // The list stays watched after the last unreadable child has left, because that child may be restarting. It is
       // released before a readable child's change costs a listing.
-      if (this.#storesUnreadableChildren && this.#store.unreadable.size === 0) this.#list.setPath(undefined);
+      if (this.#scope.minDepth > 0 && this.#store.unreadable.size === 0) this.#list.setPath(undefined);
     }
-    if (type === "resync") this.#resync();
+    if (type === "resync") this.resync();
     else if (type === "deleted" && this.#isSafeToRemove(path)) this.#store.remove(path);
-    else if (isStored(this.#scope, path)) this.#work.add("read", path, false);
+    else if (isStored(this.#scope, path)) this.schedule("read", path);
   }
 
-  /** A read that is in flight could put the znode back. If it has been recreated, another event follows. */
+  /**
+   * Whether a deleted znode can leave the store without a read. It cannot while an earlier read is in flight, whose
+   * response could add it again. If the znode has been recreated, another event follows.
+   */
   #isSafeToRemove(path: string): boolean {
     const { eagerDeletesAbove = Number.POSITIVE_INFINITY } = this.#scope;
-    if (this.#store.size <= eagerDeletesAbove || !this.#isComplete || !this.#store.has(path)) return false;
+    if (this.#store.size <= eagerDeletesAbove || this.#phase !== "live" || !this.#store.has(path)) return false;
     return !this.#work.has("read", path) && !this.#work.has("enter", path);
   }
 
@@ -281,17 +279,8 @@ export class CacheFeed implements Pollable {
     void this.close();
   }
 
-  #resync(): void {
-    this.#isComplete = false;
-    this.#isSynced = false;
-    this.#isAhead = false;
-    this.#work.retryNow();
-    this.#work.add("walk", this.#scope.root, true);
-    this.#statusChanged();
-  }
-
   #complete(): void {
-    this.#isComplete = true;
+    if (this.#phase === "comparing") this.#phase = "live";
     this.#settleLoaded?.resolve();
     this.#settleLoaded = undefined;
     this.#statusChanged();
@@ -306,7 +295,7 @@ export class CacheFeed implements Pollable {
       else await this.#compare(path, task === "visit");
     } catch (error) {
       // A closed client ends the watch too, and that is not a failure.
-      const isEnded = this.#isClosed || error instanceof ClosedError;
+      const isEnded = this.#phase === "closed" || error instanceof ClosedError;
       if (error !== postponed && !isEnded && isPermanentError(error)) this.#fail(error as Error);
       throw error;
     }
@@ -328,23 +317,23 @@ export class CacheFeed implements Pollable {
   async #probe(path: string): Promise<void> {
     const { root, maxDepth } = this.#scope;
     const isInScope = isStored(this.#scope, path);
-    if (isInScope && !this.#store.has(path)) return this.#work.add("enter", path, false);
+    if (isInScope && !this.#store.has(path)) return this.schedule("enter", path);
     const [sent, known] = [this.#counts.mark(), this.#countKnown(path)];
     const stat = await this.#reader.stat(path).catch((error: unknown) => this.#absenceIn(error, path));
     if (typeof stat === "string") {
-      if (isInScope || known > 0 || stat === "unreadable") this.#work.add("check", path, false);
+      if (isInScope || known > 0 || stat === "unreadable") this.schedule("check", path);
       return;
     }
     const hasSameAcl = stat.aversion === this.#store.get(path)?.stat.aversion;
-    if (isInScope && !(hasSameAcl && this.#isStoredAs(path, stat))) this.#work.add("read", path, false);
+    if (isInScope && !(hasSameAcl && this.#isStoredAs(path, stat))) this.schedule("read", path);
     if (depthOf(this.#scope, path) >= maxDepth) return;
     const isRoot = path === root;
     if (this.#counts.differs(stat, known, sent) || (isRoot && this.#counts.hasRootChangedSilently(stat))) {
-      return this.#work.add("check", path, false);
+      return this.schedule("check", path);
     }
     if (!isRoot) return;
     if (this.#counts.explainsRoot(stat, known, sent)) this.#recordRoot(stat, sent);
-    else this.#handleInconclusivePoll();
+    else this.#poller.handleInconclusivePoll();
   }
 
   #countKnown(path: string): number {
@@ -360,7 +349,7 @@ export class CacheFeed implements Pollable {
     const { root } = this.#scope;
     const last = this.#counts.rootStat;
     this.#isListingSkipped = false;
-    if (!this.#isComplete && last !== undefined && last.numChildren > maxCheapChildren) {
+    if (this.#phase !== "live" && last !== undefined && last.numChildren > maxCheapChildren) {
       const stat = await this.#reader.stat(root);
       this.#isListingSkipped = hasSameChildren(stat, last) && stat.numChildren === this.#countKnown(root);
       if (this.#isListingSkipped) return { stat, children: this.#knownNames(root) };
@@ -370,16 +359,16 @@ export class CacheFeed implements Pollable {
 
   #recordRoot(stat: Stat | undefined, sent: Mark): void {
     this.#counts.recordRoot(stat, sent);
-    this.#isListingDue = false;
+    this.#poller.isListingDue = false;
   }
 
-  /** Schedules a separate read for each difference found. */
+  /** Compares a znode and its child list with the store, and schedules a read for each difference. */
   async #compare(path: string, isDeep: boolean): Promise<void> {
     const { root, maxDepth } = this.#scope;
     const depth = depthOf(this.#scope, path);
     const sent = this.#counts.mark();
     const { stat, children } = await this.#inspect(path, depth);
-    if (this.#isClosed) return;
+    if (this.#phase === "closed") return;
     // The ACL may have changed since the znode was read. If the next read succeeds, the children are listed again.
     const isDenied = children === undefined && path !== root && this.#scope.data !== false;
     if (isDenied && this.#store.has(path)) this.#markUnreadable(path);
@@ -402,7 +391,7 @@ export class CacheFeed implements Pollable {
     }
   }
 
-  /** A child that is created after this read triggers its own event. */
+  /** Reads a new znode, and lists it only if it has children. A child that is created later triggers its own event. */
   async #enter(path: string, isRound: boolean): Promise<void> {
     await this.#read(path, isRound, "enter");
     const children = this.#store.get(path)?.stat.numChildren ?? 0;
@@ -430,7 +419,7 @@ export class CacheFeed implements Pollable {
 
   async #read(path: string, isRound: boolean, task: "read" | "enter" = "read"): Promise<void> {
     const found = await this.#fetch(path);
-    if (this.#isClosed) return;
+    if (this.#phase === "closed") return;
     if (found === "missing") {
       this.#store.remove(path);
       this.#omitted.remove(path);
@@ -441,9 +430,9 @@ export class CacheFeed implements Pollable {
       }
     } else {
       const parent = parentPath(path);
-      const isAwaited = this.#work.has("read", parent) || this.#work.has("enter", parent);
+      const isParentPending = this.#work.has("read", parent) || this.#work.has("enter", parent);
       // A child must not appear in the store before its parent.
-      if (path !== this.#scope.root && !this.#store.has(parent) && isAwaited) {
+      if (path !== this.#scope.root && !this.#store.has(parent) && isParentPending) {
         if (this.#work.isBackingOff("read", parent) || this.#work.isBackingOff("enter", parent)) throw postponed;
         return this.#work.add(task, path, isRound);
       }
@@ -463,7 +452,7 @@ export class CacheFeed implements Pollable {
     // While the watch is not armed, the response may come from the next session's server, which may be lagging.
     this.#store.put(node, this.#isSynced && this.#watch.current);
     const isStoredNow = this.#store.get(path) === node;
-    this.#isAhead ||= !isStoredNow;
+    this.#poller.isResyncDue ||= !isStoredNow;
     const isRecreated = isStoredNow && before !== undefined && before.stat.czxid !== node.stat.czxid;
     // The children were deleted with the old znode, or could not be listed until now.
     if ((isRecreated || wasUnreadable) && depthOf(this.#scope, path) < this.#scope.maxDepth) {
@@ -500,12 +489,12 @@ export class CacheFeed implements Pollable {
    */
   #updateListWatch(): void {
     const { root, minDepth, data, unreadable } = this.#scope;
-    if (!unreadable || (minDepth === 0 && (data !== false || root === "/"))) return;
-    const isNeeded = minDepth === 0 ? this.#store.unreadable.has(root) : this.#store.unreadable.size > 0;
-    const isUndecided = minDepth === 0 ? !this.#store.has(root) : !isNeeded;
-    if (isUndecided && !this.#isClosed) return;
-    const list = minDepth === 0 ? parentPath(root) : root;
-    this.#list.setPath(isNeeded && !this.#isClosed ? list : undefined);
+    if (!unreadable || this.#phase === "closed") return;
+    if (minDepth > 0) {
+      if (this.#store.unreadable.size > 0) this.#list.setPath(root);
+    } else if (data === false && root !== "/" && this.#store.has(root)) {
+      this.#list.setPath(this.#store.unreadable.has(root) ? parentPath(root) : undefined);
+    }
   }
 
   async #fetch(path: string): Promise<CachedNode | Absence> {
