@@ -1,4 +1,4 @@
-import { type Client, InvalidArgumentError, type Logger, type NodeCache, type TreeCache } from "@quorate/core";
+import { type Client, InvalidArgumentError, type Logger } from "@quorate/core";
 import {
   type Codec,
   checkClient,
@@ -11,8 +11,8 @@ import {
 } from "@quorate/core/internal";
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { type CodecName, loadCodec } from "./codecs.ts";
-import type { ConfigSnapshotError } from "./errors.ts";
 import { ConfigFormat } from "./instances.ts";
+import { ConfigReader } from "./live/config-reader.ts";
 import { type ConfigEvents, type InvalidConfig, Listeners } from "./live/events.ts";
 import { LiveConfig } from "./live/live-config.ts";
 import { type Published } from "./live/state.ts";
@@ -79,24 +79,24 @@ type Version<Value> = Published<Value, TreeOrigin>;
  * for await (const { value, changes } of tree.watch()) console.log(value, changes);
  * ```
  */
-export class ConfigTree<Value = TreeValue> implements AsyncDisposable {
+export class ConfigTree<Value = TreeValue> extends ConfigReader<Value, TreeOrigin, TreeVersion<Value>> {
   /** The roots, from the lowest layer to the highest. */
   readonly paths: readonly string[];
   readonly #live: LiveConfig<Value, TreeOrigin>;
-  readonly #events: Listeners<ConfigEvents<TreeVersion<Value>>>;
 
   private constructor(paths: readonly string[], live: LiveConfig<Value, TreeOrigin>, logger: Logger) {
+    const events = new Listeners<ConfigEvents<TreeVersion<Value>>>(logger);
+    super(live, events);
     this.paths = paths;
-    this.#events = new Listeners(logger);
     this.#live = live;
     let before = live.version;
     live.events.on("change", (version) => {
       const changed = versionAfter(before, version);
       before = version;
-      if (changed !== undefined) this.#events.emit("change", changed);
+      if (changed !== undefined) events.emit("change", changed);
     });
     for (const type of ["invalid", "missing", "unreadable", "snapshotError", "failed"] as const) {
-      live.events.on(type, (event) => this.#events.emit(type, event as never));
+      live.events.on(type, (event) => events.emit(type, event as never));
     }
   }
 
@@ -141,7 +141,7 @@ export class ConfigTree<Value = TreeValue> implements AsyncDisposable {
       binding: { kind: "tree", paths, codec: format.codec.name },
       codec: format.codec,
       snapshotFile: options.snapshotFile,
-      openCaches: (common) => openAll(client, paths, common),
+      openCaches: async (common) => Promise.all(paths.map((at) => client.cache(at, { ...common, unreadable: true }))),
       needsSettled: true,
       state: () => source.stateOf(live.caches),
       fromSnapshot: ({ nodes }, ageMs) => source.fromSnapshot(nodes, ageMs),
@@ -150,11 +150,6 @@ export class ConfigTree<Value = TreeValue> implements AsyncDisposable {
     const { signal, timeoutMs } = options;
     await live.open({ signal, timeoutMs }, openings[0]?.snapshotAfterMs ?? 0);
     return new ConfigTree(paths, live, client.logger);
-  }
-
-  /** The latest valid value. It is immutable, and stays available after `close()`. */
-  get value(): Value {
-    return this.#live.version.value;
   }
 
   /** The latest valid value and its origin. */
@@ -167,34 +162,6 @@ export class ConfigTree<Value = TreeValue> implements AsyncDisposable {
     return this.#live.invalid;
   }
 
-  /** Whether none of the roots existed when they were last read. */
-  get missing(): boolean {
-    return this.#live.isMissing;
-  }
-
-  /**
-   * The paths of the znodes on which the client has no read permission. Their data is kept, and is stale, if it was
-   * read earlier or is in the snapshot file. Otherwise they are left out of the value.
-   */
-  get unreadable(): readonly string[] {
-    return this.#live.unreadable;
-  }
-
-  /** Whether the value may be out of date: see `ConfigWatcher.stale`. */
-  get stale(): boolean {
-    return this.#live.isStale;
-  }
-
-  /** Milliseconds since the value was last known to be current; 0 unless it is stale. */
-  get ageMs(): number {
-    return this.#live.ageMs;
-  }
-
-  /** The most recent failure to read or write the snapshot file. */
-  get snapshotError(): ConfigSnapshotError | undefined {
-    return this.#live.snapshotError;
-  }
-
   /**
    * Yields the current version and each later one that differs from it. A slow consumer gets the latest version, with
    * all changes since the previous one. Ends when `signal` aborts or the tree or the client is closed. Throws after a
@@ -205,34 +172,6 @@ export class ConfigTree<Value = TreeValue> implements AsyncDisposable {
   ): AsyncIterableIterator<TreeVersion<Value>, void, undefined> {
     checkOptions(options, signalOptionNames, { op: "watch" });
     return stoppable(options.signal, (signal) => this.#versions(signal));
-  }
-
-  /**
-   * Adds a listener. An event without a listener never crashes the process.
-   *
-   * @returns a function that removes the listener, as `off()` does
-   */
-  on<Type extends keyof ConfigEvents<TreeVersion<Value>>>(
-    type: Type,
-    listener: (event: ConfigEvents<TreeVersion<Value>>[Type]) => void,
-  ): () => void {
-    return this.#events.on(type, listener);
-  }
-
-  off<Type extends keyof ConfigEvents<TreeVersion<Value>>>(
-    type: Type,
-    listener: (event: ConfigEvents<TreeVersion<Value>>[Type]) => void,
-  ): void {
-    this.#events.off(type, listener);
-  }
-
-  /** Stops watching, and completes a pending snapshot write. Idempotent; never rejects. */
-  close(): Promise<void> {
-    return this.#live.close();
-  }
-
-  [Symbol.asyncDispose](): Promise<void> {
-    return this.close();
   }
 
   async *#versions(signal: AbortSignal): AsyncGenerator<TreeVersion<Value>, void, undefined> {
@@ -263,12 +202,4 @@ function sharedChanges<Value>(before: Version<Value>, version: Version<Value>): 
   const isFrozen = [before, version].every((one) => Object.getOwnPropertyDescriptor(one, "value")?.get === undefined);
   if (isFrozen) knownChanges.set(before, known.set(version, changes));
   return changes;
-}
-
-async function openAll(
-  client: Client,
-  paths: readonly string[],
-  options: { readonly signal: AbortSignal },
-): Promise<readonly (NodeCache | TreeCache)[]> {
-  return Promise.all(paths.map((path) => client.cache(path, { ...options, unreadable: true })));
 }

@@ -11,11 +11,12 @@ import {
 import { type CallOptions, TypedValue } from "@quorate/core/recipe";
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { type CodecName, type CodecValue, loadCodec } from "./codecs.ts";
-import { ConfigInvalidError, type ConfigSnapshotError } from "./errors.ts";
+import { ConfigInvalidError } from "./errors.ts";
 import { type KeptVersion, keptVersions } from "./history/kept-versions.ts";
 import { HistoryStore, type VersionReference } from "./history/store.ts";
 import { ConfigFormat } from "./instances.ts";
-import { type ConfigEvents, type InvalidConfig } from "./live/events.ts";
+import { ConfigReader } from "./live/config-reader.ts";
+import { type InvalidConfig } from "./live/events.ts";
 import { LiveConfig } from "./live/live-config.ts";
 import {
   checkedHistory,
@@ -53,7 +54,11 @@ import {
  * });
  * ```
  */
-export class ConfigWatcher<Value = unknown, Input = Value> implements AsyncDisposable {
+export class ConfigWatcher<Value = unknown, Input = Value> extends ConfigReader<
+  Value,
+  NodeOrigin,
+  ConfigVersion<Value>
+> {
   readonly path: string;
   readonly #live: LiveConfig<Value, NodeOrigin>;
   readonly #writer: ConfigWriter<Value, Input>;
@@ -61,6 +66,7 @@ export class ConfigWatcher<Value = unknown, Input = Value> implements AsyncDispo
   readonly #history: HistoryStore | undefined;
 
   private constructor(options: ConfigWriterOptions<Value>) {
+    super(options.live, options.live.events);
     this.path = options.typed.path;
     this.#live = options.live;
     this.#writer = new ConfigWriter(options);
@@ -143,11 +149,6 @@ export class ConfigWatcher<Value = unknown, Input = Value> implements AsyncDispo
     });
   }
 
-  /** The latest valid value. It is frozen, and reading it sends no request. It stays available after `close()`. */
-  get value(): Value {
-    return this.#live.version.value;
-  }
-
   /** The latest valid value and its origin. */
   get version(): ConfigVersion<Value> {
     return this.#writer.recordReturned(this.#live.version);
@@ -159,39 +160,6 @@ export class ConfigWatcher<Value = unknown, Input = Value> implements AsyncDispo
     return invalid && this.#writer.recordReturned(invalid);
   }
 
-  /** Whether the znode was missing or empty when it was last read. */
-  get missing(): boolean {
-    return this.#live.isMissing;
-  }
-
-  /**
-   * Contains the path while the client has no read permission on the znode. The last valid value is kept, and is stale.
-   * `update()`, `set()` and `history()` reject with NoAuthError. The watcher resumes when the permission is restored.
-   */
-  get unreadable(): readonly string[] {
-    return this.#live.unreadable;
-  }
-
-  /**
-   * Whether the value may be out of date by more than the changes in flight. True if it comes from the snapshot file,
-   * while the client is disconnected, on a read-only server, retrying a read or still catching up after a reconnect,
-   * and while it has no read permission on the znode. It reads the clock, so it is true after the session's deadline
-   * even if the process was frozen.
-   */
-  get stale(): boolean {
-    return this.#live.isStale;
-  }
-
-  /** Milliseconds since a server last confirmed the value or the session that watched it; 0 unless it is stale. */
-  get ageMs(): number {
-    return this.#live.ageMs;
-  }
-
-  /** The most recent failure to read or write the snapshot file. */
-  get snapshotError(): ConfigSnapshotError | undefined {
-    return this.#live.snapshotError;
-  }
-
   /**
    * Yields the current version and each later one. A slow consumer skips intermediate versions and always gets the
    * latest. Ends when `signal` aborts or the watcher or the client is closed. Throws after a permanent server error.
@@ -201,25 +169,6 @@ export class ConfigWatcher<Value = unknown, Input = Value> implements AsyncDispo
   ): AsyncIterableIterator<ConfigVersion<Value>, void, undefined> {
     checkOptions(options, signalOptionNames, { op: "watch", path: this.path });
     return this.#live.watch(options.signal);
-  }
-
-  /**
-   * Adds a listener. An event without a listener never crashes the process.
-   *
-   * @returns a function that removes the listener, as `off()` does
-   */
-  on<Type extends keyof ConfigEvents<ConfigVersion<Value>>>(
-    type: Type,
-    listener: (event: ConfigEvents<ConfigVersion<Value>>[Type]) => void,
-  ): () => void {
-    return this.#live.events.on(type, listener);
-  }
-
-  off<Type extends keyof ConfigEvents<ConfigVersion<Value>>>(
-    type: Type,
-    listener: (event: ConfigEvents<ConfigVersion<Value>>[Type]) => void,
-  ): void {
-    this.#live.events.off(type, listener);
   }
 
   /**
@@ -276,17 +225,6 @@ export class ConfigWatcher<Value = unknown, Input = Value> implements AsyncDispo
   async rollback(version: VersionReference, options: RollbackOptions = {}): Promise<ConfigVersion<Value>> {
     checkOptions(options, rollbackOptions, { op: "rollback", path: this.path });
     return this.#writer.rollback(this.#requireHistory("rollback"), version, options);
-  }
-
-  /**
-   * Stops watching. Writes in flight continue, and a pending snapshot write is completed. Idempotent; never rejects.
-   */
-  close(): Promise<void> {
-    return this.#live.close();
-  }
-
-  [Symbol.asyncDispose](): Promise<void> {
-    return this.close();
   }
 
   #requireHistory(op: string): HistoryStore {

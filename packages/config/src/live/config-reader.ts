@@ -1,0 +1,87 @@
+import type { ConfigSnapshotError } from "../errors.ts";
+import type { ConfigEvents, Listeners } from "./events.ts";
+import type { LiveConfig } from "./live-config.ts";
+import type { Origin } from "./state.ts";
+
+/** The public members that `ConfigWatcher` and `ConfigTree` have in common. */
+export abstract class ConfigReader<Value, From extends Origin, Version> implements AsyncDisposable {
+  readonly #live: LiveConfig<Value, From>;
+  readonly #events: Listeners<ConfigEvents<Version>>;
+
+  protected constructor(live: LiveConfig<Value, From>, events: Listeners<ConfigEvents<Version>>) {
+    this.#live = live;
+    this.#events = events;
+  }
+
+  /** The latest valid value. It is frozen, and reading it sends no request. It stays available after `close()`. */
+  get value(): Value {
+    return this.#live.version.value;
+  }
+
+  /** Whether the znode was missing or empty when it was last read. For a tree, whether none of the roots existed. */
+  get missing(): boolean {
+    return this.#live.isMissing;
+  }
+
+  /**
+   * The paths of the znodes on which the client has no read permission.
+   *
+   * - A `ConfigWatcher` keeps the last valid value, which is stale. `update()`, `set()` and `history()` reject with
+   *   NoAuthError. The watcher resumes when the permission is restored.
+   * - A `ConfigTree` keeps their data, which is stale, if it was read earlier or is in the snapshot file. Otherwise they
+   *   are left out of the value.
+   */
+  get unreadable(): readonly string[] {
+    return this.#live.unreadable;
+  }
+
+  /**
+   * Whether the value may be out of date by more than the changes in flight. True if it comes from the snapshot file,
+   * while the client is disconnected, on a read-only server, retrying a read or still catching up after a reconnect,
+   * and while it has no read permission on a znode that the value depends on. It reads the clock, so it is true after
+   * the session's deadline even if the process was frozen.
+   */
+  get stale(): boolean {
+    return this.#live.isStale;
+  }
+
+  /** Milliseconds since a server last confirmed the value or the session that watched it; 0 unless it is stale. */
+  get ageMs(): number {
+    return this.#live.ageMs;
+  }
+
+  /** The most recent failure to read or write the snapshot file. */
+  get snapshotError(): ConfigSnapshotError | undefined {
+    return this.#live.snapshotError;
+  }
+
+  /**
+   * Adds a listener. An event without a listener never crashes the process.
+   *
+   * @returns a function that removes the listener, as `off()` does
+   */
+  on<Type extends keyof ConfigEvents<Version>>(
+    type: Type,
+    listener: (event: ConfigEvents<Version>[Type]) => void,
+  ): () => void {
+    return this.#events.on(type, listener);
+  }
+
+  off<Type extends keyof ConfigEvents<Version>>(
+    type: Type,
+    listener: (event: ConfigEvents<Version>[Type]) => void,
+  ): void {
+    this.#events.off(type, listener);
+  }
+
+  /**
+   * Stops watching. Writes in flight continue, and a pending snapshot write is completed. Idempotent; never rejects.
+   */
+  close(): Promise<void> {
+    return this.#live.close();
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+}
