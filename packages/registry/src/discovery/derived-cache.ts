@@ -1,7 +1,8 @@
 import { createHash } from "node:crypto";
-import type { CacheChange, CachedNode } from "@quorate/core";
-import { ChangeStreams, NodeStore, nodeName } from "@quorate/core/internal";
+import type { CachedNode } from "@quorate/core";
+import { nodeName } from "@quorate/core/internal";
 import type { SharedSource, SourceCache } from "./shared-caches.ts";
+import { StoredView } from "./stored-view.ts";
 
 /**
  * Returns a copy of the node with other data. Its `mzxid` is a hash of that data, because views detect a change by the
@@ -16,16 +17,10 @@ export function withData(node: CachedNode, text: string): CachedNode {
 /**
  * Nodes that are computed from other caches, and recomputed when one of those changes. It ends when one of them ends.
  */
-export class DerivedCache implements SourceCache {
+export class DerivedCache extends StoredView implements SourceCache {
   readonly #derive: () => Iterable<CachedNode>;
   readonly #isLoading: () => boolean;
-  readonly #streams = new ChangeStreams();
-  readonly #store = new NodeStore((change) => {
-    this.#revision++;
-    this.#streams.push(change);
-  });
   readonly #inputs = new Map<SharedSource, AbortController>();
-  #revision = 0;
   #isEnded = false;
 
   /**
@@ -33,36 +28,17 @@ export class DerivedCache implements SourceCache {
    * @param isLoading whether an input that the nodes depend on has not been added yet
    */
   constructor(derive: () => Iterable<CachedNode>, isLoading: () => boolean = () => false) {
+    super();
     this.#isLoading = isLoading;
     this.#derive = derive;
-  }
-
-  get size(): number {
-    return this.#store.size;
-  }
-
-  get revision(): number {
-    return this.#revision;
   }
 
   get stale(): boolean {
     return this.#isEnded || this.#isLoading() || [...this.#inputs.keys()].some(({ cache }) => cache.stale);
   }
 
-  get(path: string): CachedNode | undefined {
-    return this.#store.get(path);
-  }
-
   children(): readonly string[] {
-    return Array.from(this.#store.paths(), nodeName);
-  }
-
-  entries(): IterableIterator<[string, CachedNode]> {
-    return this.#store.entries();
-  }
-
-  changes(options: { readonly signal?: AbortSignal | undefined } = {}): AsyncIterableIterator<CacheChange, undefined> {
-    return this.#streams.open(options.signal);
+    return Array.from(this.store.paths(), nodeName);
   }
 
   async settled(): Promise<void> {
@@ -91,16 +67,16 @@ export class DerivedCache implements SourceCache {
   refresh(): void {
     if (this.#isEnded) return;
     const nodes = new Map(Array.from(this.#derive(), (node) => [node.path, node]));
-    for (const path of [...this.#store.paths()]) if (!nodes.has(path)) this.#store.remove(path);
+    for (const path of [...this.store.paths()]) if (!nodes.has(path)) this.store.remove(path);
     for (const node of nodes.values()) {
-      const { czxid, mzxid } = this.#store.get(node.path)?.stat ?? {};
-      if (czxid !== node.stat.czxid || mzxid !== node.stat.mzxid) this.#store.put(node, true);
+      const { czxid, mzxid } = this.store.get(node.path)?.stat ?? {};
+      if (czxid !== node.stat.czxid || mzxid !== node.stat.mzxid) this.store.put(node, true);
     }
   }
 
   /** Releases all inputs. Idempotent. */
   async close(error?: Error): Promise<void> {
-    if (!this.#isEnded) this.#streams.end(error);
+    if (!this.#isEnded) this.streams.end(error);
     this.#isEnded = true;
     await Promise.all(Array.from(this.#inputs.keys(), (input) => this.remove(input)));
   }

@@ -1,7 +1,8 @@
 import { type CacheChange, type CachedNode, ClosedError, type Logger } from "@quorate/core";
-import { ChangeStreams, clampDelay, NodeStore, timers } from "@quorate/core/internal";
+import { clampDelay, timers } from "@quorate/core/internal";
 import type { LastInstances, Updates } from "./last-instances.ts";
 import type { Children, InstanceSource, SharedSource, SourceCache } from "./shared-caches.ts";
+import { StoredView } from "./stored-view.ts";
 import type { ViewSnapshot } from "./view-snapshot.ts";
 
 export interface FallbackViewOptions {
@@ -15,20 +16,18 @@ export interface FallbackViewOptions {
 const maxBatchMs = 250;
 
 /** The children of a znode as a cache has them, with the fallbacks of `snapshotFile` and `keepLastMs`. */
-export class FallbackView implements Children {
+export class FallbackView extends StoredView implements Children {
   readonly #options: FallbackViewOptions;
-  readonly #store = new NodeStore((change) => this.#changed(change));
-  readonly #streams = new ChangeStreams();
   /** The last change of each path that has not been applied yet. */
   readonly #batch = new Map<string, CacheChange>();
   #cache: SourceCache | undefined;
-  #revision = 0;
   #isEnded = false;
   #batchTimer: ReturnType<typeof setTimeout> | undefined;
   #expiryTimer: ReturnType<typeof setTimeout> | undefined;
 
   /** @param saved the znodes to serve until a cache is attached */
   constructor(options: FallbackViewOptions, saved: readonly CachedNode[]) {
+    super();
     this.#options = options;
     for (const node of saved) this.#batch.set(node.path, { type: "added", path: node.path, node });
     this.#applyBatch();
@@ -43,28 +42,8 @@ export class FallbackView implements Children {
     return this.#isEnded || this.source !== "server" || this.#cache?.stale === true;
   }
 
-  get size(): number {
-    return this.#store.size;
-  }
-
-  get revision(): number {
-    return this.#revision;
-  }
-
-  get(path: string): CachedNode | undefined {
-    return this.#store.get(path);
-  }
-
   children(): readonly string[] {
-    return this.#store.names(this.#options.path);
-  }
-
-  entries(): IterableIterator<[string, CachedNode]> {
-    return this.#store.entries();
-  }
-
-  changes(options: { readonly signal?: AbortSignal | undefined } = {}): AsyncIterableIterator<CacheChange, undefined> {
-    return this.#streams.open(options.signal);
+    return this.store.names(this.#options.path);
   }
 
   /** Follows the cache until it ends or the signal aborts, and then completes the snapshot file. Never rejects. */
@@ -82,13 +61,13 @@ export class FallbackView implements Children {
     this.#applyBatch();
     this.#isEnded = true;
     timers.clearTimeout(this.#expiryTimer);
-    this.#streams.end(failure);
+    this.streams.end(failure);
     await Promise.all([shared?.release(), this.#options.snapshot?.close()]);
   }
 
   #attach(cache: SourceCache): void {
     this.#cache = cache;
-    for (const [path, node] of this.#store.entries()) this.#batch.set(path, { type: "removed", path, node });
+    for (const [path, node] of this.store.entries()) this.#batch.set(path, { type: "removed", path, node });
     for (const [path, node] of cache.entries()) this.#batch.set(path, { type: "added", path, node });
     this.#applyBatch();
     this.#save();
@@ -124,8 +103,8 @@ export class FallbackView implements Children {
     const { last } = this.#options;
     const expiresAt = last?.expiresAt;
     for (const [path, node] of last === undefined ? direct : compute(last, timers.performance.now())) {
-      if (node === undefined) this.#store.remove(path);
-      else this.#store.put(node, true);
+      if (node === undefined) this.store.remove(path);
+      else this.store.put(node, true);
     }
     if (last === undefined || last.expiresAt === expiresAt) return;
     this.#scheduleExpiry(last);
@@ -152,13 +131,12 @@ export class FallbackView implements Children {
       logger.warn(`keepLastMs has passed; dropping the instances of ${path} that did not return`, { dropped });
   }
 
-  #changed(change: CacheChange): void {
-    this.#revision++;
-    this.#streams.push(change);
+  protected override onChange(change: CacheChange): void {
+    super.onChange(change);
     if (this.#cache !== undefined) this.#save();
   }
 
   #save(): void {
-    this.#options.snapshot?.onChange(this.#store);
+    this.#options.snapshot?.onChange(this.store);
   }
 }
