@@ -21,14 +21,7 @@ export function treeOf<T>(value: T): T {
     if (around.has(item)) throw new RangeError("the value is circular");
     around.add(item);
     const copy: object = Array.isArray(item) ? [] : emptyLike(item);
-    for (const [key, inner] of Object.entries(item)) {
-      Object.defineProperty(copy, key, {
-        value: unfolded(inner),
-        writable: true,
-        enumerable: true,
-        configurable: true,
-      });
-    }
+    for (const [key, inner] of Object.entries(item)) define(copy, key, unfolded(inner));
     around.delete(item);
     return copy;
   };
@@ -86,11 +79,14 @@ function copied(value: unknown, finish: (value: object) => object, known: Map<ob
   const copy = remember(emptyLike(value));
   for (const key of Reflect.ownKeys(value)) {
     if (!Object.prototype.propertyIsEnumerable.call(value, key)) continue;
-    // This defines the key instead of assigning it, because a key may be __proto__.
-    const item = inner((value as Record<PropertyKey, unknown>)[key]);
-    Object.defineProperty(copy, key, { value: item, writable: true, enumerable: true, configurable: true });
+    define(copy, key, inner((value as Record<PropertyKey, unknown>)[key]));
   }
   return finish(copy);
+}
+
+/** Defines the key instead of assigning it, because a key or a znode may be named __proto__. */
+export function define(object: object, key: PropertyKey, value: unknown): void {
+  Object.defineProperty(object, key, { value, writable: true, enumerable: true, configurable: true });
 }
 
 /** An empty object for the copy of a plain one. It belongs to this realm. */

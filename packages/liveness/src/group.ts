@@ -1,6 +1,7 @@
-import { type CacheChange, type CachedNode, type Client, type Data, NoAuthError, type Stat } from "@quorate/core";
+import type { CacheChange, CachedNode, Client, Data, Stat } from "@quorate/core";
 import {
   callOptionNames,
+  catchNoAuth,
   checkClient,
   checkOptions,
   checkPathComponent,
@@ -95,13 +96,9 @@ export class Group {
 
   async #member(id: string, options: CallOptions): Promise<Member | undefined> {
     const path = joinPath(this.path, id);
-    try {
-      const node = await ignoreNoNode(this.#client.get(path, options));
-      return node && memberOf({ path, ...node });
-    } catch (error) {
-      if (error instanceof NoAuthError) return memberOf({ path, data: null, stat: unknownStat, unreadable: true });
-      throw error;
-    }
+    const node = await catchNoAuth(ignoreNoNode(this.#client.get(path, options)));
+    if (node === "unreadable") return memberOf({ path, data: null, stat: unknownStat, unreadable: true });
+    return node && memberOf({ path, ...node });
   }
 }
 

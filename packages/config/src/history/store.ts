@@ -241,13 +241,8 @@ export class HistoryStore {
   /** An ACL that protects the znode must protect its older versions too. */
   async #aclOf(path: string, callOptions: CallOptions): Promise<readonly Acl[] | undefined> {
     if (this.#options.acl !== undefined) return this.#options.acl;
-    try {
-      const { acl } = await this.#client.getAcl(path, callOptions);
-      if (!acl.some(({ id }) => id.scheme === "digest" && id.id.endsWith(":x"))) return acl;
-    } catch (error) {
-      if (error instanceof NoNodeError) return undefined;
-      throw error;
-    }
+    const acl = (await ignoreNoNode(this.#client.getAcl(path, callOptions)))?.acl;
+    if (acl === undefined || !acl.some(({ id }) => id.scheme === "digest" && id.id.endsWith(":x"))) return acl;
     // The server hides an ACL's digests from clients without the ADMIN permission.
     const message = `cannot copy the ACL of ${path} to its history, because this client may not see its digests; pass the "acl" option`;
     throw new InvalidArgumentError(message, { op: "history", path });

@@ -8,6 +8,7 @@ import {
   type ValueIssue,
 } from "@quorate/core/internal";
 import type { SnapshotNode } from "../live/snapshot.ts";
+import { define } from "../values.ts";
 
 /** A subtree's value without a schema. */
 export type TreeValue = Readonly<Record<string, unknown>>;
@@ -96,11 +97,6 @@ function overlaid(under: unknown, over: unknown): unknown {
     define(result, key, overlaid(Object.hasOwn(under, key) ? under[key] : undefined, value));
   }
   return result;
-}
-
-/** Defines the key instead of assigning it, because a znode may be named __proto__. */
-export function define(object: object, key: string, value: unknown): void {
-  Object.defineProperty(object, key, { value, writable: true, enumerable: true, configurable: true });
 }
 
 export function isObject(value: unknown): value is Record<string, unknown> {

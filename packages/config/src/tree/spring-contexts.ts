@@ -1,5 +1,5 @@
 import { InvalidArgumentError, type Logger } from "@quorate/core";
-import { checkOptions, defineOptions, describeValue, type OptionNames } from "@quorate/core/internal";
+import { checkOptions, defineOptions, describeValue, joinPath, type OptionNames } from "@quorate/core/internal";
 
 /** Selects the contexts under a root, as the properties `spring.cloud.zookeeper.config.*` do. */
 export interface SpringCloudSettings {
@@ -81,7 +81,7 @@ export function selectContexts(
   const active = profiles.length === 0 && mode !== "bootstrap" ? ["default"] : profiles;
   const withProfiles = (one: string): string[] => active.map((profile) => one + profileSeparator + profile);
   const pathsOf = (contexts: readonly string[]): string[] => [
-    ...new Set(roots.flatMap((root) => contexts.map((one) => `${root === "/" ? "" : root}/${one}`))),
+    ...new Set(roots.flatMap((root) => contexts.map((one) => joinPath(root, one)))),
   ];
   const importOrder = pathsOf([...names, ...names.flatMap(withProfiles)]);
   if (mode === "import") return { paths: importOrder };

@@ -1,7 +1,8 @@
 import { type Logger } from "@quorate/core";
 import { assertDepth, DecodedSize, LimitError, parentPath, sizes, type ValueIssue } from "@quorate/core/internal";
+import { define } from "../values.ts";
 import { changesBetween } from "./changes.ts";
-import { define, isObject, type Layer, type Layout, maxIssues, merged } from "./layers.ts";
+import { isObject, type Layer, type Layout, maxIssues, merged } from "./layers.ts";
 
 /** One key in one context. It has a value, keys below it, or both. */
 interface Key {

@@ -4,7 +4,7 @@ import { ignoreNoNode } from "@quorate/core/recipe";
 import { CommandError, ExitStatus } from "./exit-status.ts";
 import { dataOf, type ExportedNode, type ExportedTree } from "./export-format.ts";
 import { safeLine } from "./safe-text.ts";
-import { childPath, inBatches } from "./subtree.ts";
+import { inBatches } from "./subtree.ts";
 
 export type ImportAction = "created" | "updated" | "unchanged" | "skipped";
 
@@ -35,7 +35,7 @@ export interface ImportStep {
  */
 export async function planImport(client: Client, tree: ExportedTree, options: PlanOptions): Promise<ImportStep[]> {
   const { root = tree.root, overwrite, skip, signal } = options;
-  const pathOf = (node: ExportedNode): string => (node.path === "" ? root : childPath(root, node.path));
+  const pathOf = (node: ExportedNode): string => (node.path === "" ? root : joinPath(root, node.path));
   for (const node of tree.nodes) validatePath(pathOf(node));
   await client.sync(root, { signal });
   const steps = await inBatches(tree.nodes, async (node): Promise<ImportStep> => {

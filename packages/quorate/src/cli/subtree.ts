@@ -1,4 +1,5 @@
 import { type Client, NoAuthError, NoNodeError, type Stat } from "@quorate/core";
+import { joinPath } from "@quorate/core/internal";
 
 export interface SubtreeNode {
   readonly path: string;
@@ -28,10 +29,6 @@ export async function inBatches<T, R>(items: readonly T[], work: (item: T) => Pr
   return done;
 }
 
-export function childPath(parent: string, name: string): string {
-  return parent === "/" ? `/${name}` : `${parent}/${name}`;
-}
-
 /**
  * Reads a subtree, with parents before children and siblings sorted by name. Skips znodes that are deleted during the
  * walk. The tree is read level by level, so the result is not a snapshot.
@@ -46,7 +43,7 @@ export async function readSubtree(client: Client, root: string, options: Subtree
       const { data, stat } = await client.get(path, { signal });
       found.set(path, { path, depth, data, stat });
       if (depth >= maxDepth || stat.numChildren === 0) return [];
-      return (await client.children(path, { signal })).map((name) => childPath(path, name));
+      return (await client.children(path, { signal })).map((name) => joinPath(path, name));
     } catch (error) {
       if (error instanceof NoNodeError && depth > 0) return [];
       if (!(error instanceof NoAuthError) || options.onForbidden === undefined) throw error;

@@ -1,5 +1,5 @@
 import type { Client } from "@quorate/core";
-import { hex } from "@quorate/core/internal";
+import { hex, nodeName } from "@quorate/core/internal";
 import type { Liveness } from "@quorate/liveness";
 import type { Command } from "commander";
 import { serverCommand, setConnectedAction } from "../cli/command.ts";
@@ -57,7 +57,7 @@ async function show({ client, out, signal }: Connected, path: string): Promise<n
   const status = living.length === 0 ? ExitStatus.no : ExitStatus.ok;
   if (out.isJson) {
     const json = living.map(({ path: at, data, stat }) => ({
-      id: nameOf(at),
+      id: nodeName(at),
       since: isoTime(Number(stat.ctime)),
       session: hex(stat.ephemeralOwner),
       ...jsonData(data),
@@ -68,7 +68,7 @@ async function show({ client, out, signal }: Connected, path: string): Promise<n
   } else {
     const now = wallClockMs();
     const rows = living.map(({ path: at, data, stat }) => [
-      safeLine(nameOf(at)),
+      safeLine(nodeName(at)),
       formatDuration(Math.max(0, now - Number(stat.ctime))),
       hex(stat.ephemeralOwner),
       data === null ? "" : previewData(data, 40),
@@ -91,12 +91,8 @@ async function watchMembers({ client, out, signal }: Connected, path: string, { 
   await out.withoutProgress(async () => {
     for await (const { path: at, status } of changes) {
       const now = wallClockMs();
-      const text = `${out.colors.dim(timeOfDay(now))}  ${paint[status](status.padEnd(9))}  ${safeLine(nameOf(at))}`;
-      out.event({ time: isoTime(now), id: nameOf(at), status }, text);
+      const text = `${out.colors.dim(timeOfDay(now))}  ${paint[status](status.padEnd(9))}  ${safeLine(nodeName(at))}`;
+      out.event({ time: isoTime(now), id: nodeName(at), status }, text);
     }
   });
-}
-
-function nameOf(path: string): string {
-  return path.slice(path.lastIndexOf("/") + 1);
 }

@@ -1,5 +1,5 @@
 import type { CreateModeName, CreateOptions, Session } from "@quorate/core";
-import { hex, untilAborted } from "@quorate/core/internal";
+import { hex, parentPath, untilAborted } from "@quorate/core/internal";
 import { type Command, Option } from "commander";
 import { awaitWrite, serverCommand, setConnectedAction } from "../cli/command.ts";
 import { enclosingShell } from "../cli/enclosing-shell.ts";
@@ -93,7 +93,7 @@ function modeOf(flags: Options): CreateModeName {
 }
 
 function withoutParent(path: string, cause: unknown): CommandError {
-  const parent = path.slice(0, path.lastIndexOf("/")) || "/";
+  const parent = parentPath(path);
   return new CommandError(`parent ${parent} does not exist; use --parents to create it`, ExitStatus.noNode, { cause });
 }
 

@@ -1,10 +1,11 @@
 import type { Client, Stat } from "@quorate/core";
+import { joinPath } from "@quorate/core/internal";
 import type { Command } from "commander";
 import { serverCommand, setConnectedAction } from "../cli/command.ts";
 import type { Run } from "../cli/run.ts";
 import { safeLine } from "../cli/safe-text.ts";
 import { kindOf, statJson } from "../cli/stat.ts";
-import { childPath, inBatches, readSubtree } from "../cli/subtree.ts";
+import { inBatches, readSubtree } from "../cli/subtree.ts";
 import { isoTime } from "../cli/time.ts";
 
 interface Options {
@@ -75,7 +76,7 @@ function printNames({ out }: Run, names: readonly string[]): void {
 
 async function childrenOf({ client, signal }: Connected, path: string): Promise<readonly Listed[]> {
   const names = (await client.children(path, { signal })).sort();
-  const stats = await inBatches(names, (name) => client.exists(childPath(path, name), { signal }));
+  const stats = await inBatches(names, (name) => client.exists(joinPath(path, name), { signal }));
   return names.flatMap((name, index) => {
     const stat = stats[index];
     return stat === undefined ? [] : { name, stat };

@@ -1,4 +1,4 @@
-import { type Client, NoNodeError, ServerError, systemRandom } from "@quorate/core";
+import { type Client, ServerError, systemRandom } from "@quorate/core";
 import {
   elapsedSince,
   isWithin,
@@ -9,7 +9,7 @@ import {
   statAt,
   timers,
 } from "@quorate/core/internal";
-import { retryInSession } from "@quorate/core/recipe";
+import { ignoreNoNode, retryInSession } from "@quorate/core/recipe";
 import type { Item, Problem } from "../../view.ts";
 import { type Scan, type ScanOptions, scanItems } from "../scan.ts";
 import type { Condition } from "./condition.ts";
@@ -78,9 +78,7 @@ export async function checkTree(client: Client, path: string, options: CheckOpti
   /** Reads an item again and reports what is certain. Resolves with what is still open. */
   const poll = async ({ item, conditions }: Suspect): Promise<Suspect> => {
     const polledMs = now();
-    const second = await scanItems(client, item.path, options).catch((error: unknown) => {
-      if (!(error instanceof NoNodeError)) throw error;
-    });
+    const second = await ignoreNoNode(scanItems(client, item.path, options));
     if (second?.truncated === true) return { item, conditions };
     const same = second?.items.find((other) => other.kind === item.kind && other.path === item.path);
     const again =

@@ -1,5 +1,5 @@
 import type { CachedNode } from "@quorate/core";
-import { joinPath } from "@quorate/core/internal";
+import { joinPath, nodeName } from "@quorate/core/internal";
 import { jobIdOf, parseItemName } from "@quorate/sync";
 import { jobIdIn } from "../../job-id.ts";
 import type { SearchResult, TreePage } from "../../view.ts";
@@ -31,7 +31,7 @@ export function search(znodes: Iterable<readonly [string, CachedNode]>, text: st
   const found: string[] = [];
   const isJobId = jobIdIn(wanted) === wanted;
   for (const [path, { stat }] of znodes) {
-    const name = path.slice(path.lastIndexOf("/") + 1);
+    const name = nodeName(path);
     if (path.length > maxNameLength || name === "") continue;
     // The name of an item of an earlier release does not contain its job id.
     const item = isJobId ? parseItemName(name) : undefined;

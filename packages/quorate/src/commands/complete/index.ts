@@ -1,8 +1,8 @@
 import addCommands from "@bomb.sh/tab/commander";
+import { joinPath } from "@quorate/core/internal";
 import type { Command } from "commander";
 import { moveOptionsAfterCommand } from "../../cli/common-options.ts";
 import { type ConnectionOptions, connectOptionsOf } from "../../cli/connection.ts";
-import { childPath } from "../../cli/subtree.ts";
 import { findInvocation, optionBefore } from "./called-command.ts";
 
 /**
@@ -63,7 +63,7 @@ async function znodePaths(command: Command, words: readonly string[]): Promise<s
   const parent = typed.slice(0, Math.max(1, typed.lastIndexOf("/"))) || "/";
   try {
     const names = await childrenOf(parent, optionsOf(command, words.slice(0, -1)));
-    const paths = names.filter((name) => safeName.test(name)).map((name) => childPath(parent, name));
+    const paths = names.filter((name) => safeName.test(name)).map((name) => joinPath(parent, name));
     return paths
       .filter((path) => path.startsWith(typed))
       .sort()
