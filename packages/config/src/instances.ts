@@ -16,8 +16,8 @@ interface State {
   /** The result of an instance's `toJSON()`. */
   readonly json: string | undefined;
   /** Whether the instance has a state that is not in `fields`. */
-  readonly isPrivate: boolean;
-  /** `json`, or else the result of `toString()` if `isPrivate`. */
+  readonly hasPrivateState: boolean;
+  /** `json`, or else the result of `toString()` if `hasPrivateState`. */
   readonly text: string | undefined;
 }
 
@@ -119,7 +119,7 @@ export function isEqual(first: unknown, second: unknown, comparison: Comparison)
     if (comparison !== "result" && inputs.has(a) && inputs.has(b) && !equal(inputs.get(a), inputs.get(b))) return false;
     // Only the result of toJSON() would be written.
     if (comparison !== "versions" && ofA.json !== undefined) return true;
-    const isOpaque = ofA.isPrivate && ofA.text === undefined;
+    const isOpaque = ofA.hasPrivateState && ofA.text === undefined;
     if (comparison === "versions" && isOpaque && (ofA.fields.size === 0 || inputs.get(a) === undefined)) return false;
     if (comparison === "draft" && isOpaque && inputs.has(a) !== inputs.has(b)) return false;
     if (equalFields(ofA, ofB)) return true;
@@ -157,9 +157,9 @@ function hasNativeState(item: object): boolean {
 function stateOf(item: object): State {
   const fields = new Map(fieldsOf(item));
   const isInstance = isShared(item) && !ArrayBuffer.isView(item);
-  const isPrivate = isInstance && (fields.size === 0 || usesPrivateNames(item));
+  const hasPrivateState = isInstance && (fields.size === 0 || usesPrivateNames(item));
   const json = isInstance ? resultOf(item, "toJSON") : undefined;
-  return { fields, json, isPrivate, text: json ?? (isPrivate ? resultOf(item, "toString") : undefined) };
+  return { fields, json, hasPrivateState, text: json ?? (hasPrivateState ? resultOf(item, "toString") : undefined) };
 }
 
 /** The enumerable data properties, and the entries of a map or a set. */

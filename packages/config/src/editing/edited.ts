@@ -34,8 +34,8 @@ export async function edited<Value>(
     if (after.kind !== "value") return after;
     if (isSame(before.value, after.value)) return { kind: "same" };
     let difference: Path = [];
-    for (const isInheriting of [true, false]) {
-      const result = rewritten(syntax, decompress(data), before.value, after.value, isInheriting);
+    for (const keepsAliases of [true, false]) {
+      const result = rewritten(syntax, decompress(data), before.value, after.value, keepsAliases);
       const reading = await format.decode(result);
       if (reading.kind === "missing") throw new EditError("would leave the document empty, which counts as missing");
       const found = reading.kind === "value" ? differenceOf(reading.value, after.value) : [];
@@ -84,22 +84,22 @@ function rewritten(
   data: Uint8Array,
   before: unknown,
   after: unknown,
-  isInheriting: boolean,
+  keepsAliases: boolean,
 ): Uint8Array {
   const original = utf8(data);
   const lineEnd = original.includes("\r\n") ? "\r\n" : "\n";
   // Lines are easier to add and remove if all of them end with a line break.
-  const isOpen = !original.endsWith("\n");
-  const text = isOpen ? original + lineEnd : original;
+  const lacksFinalLineEnd = !original.endsWith("\n");
+  const text = lacksFinalLineEnd ? original + lineEnd : original;
   const step = /^(?: +|\t)(?=\S)/m.exec(text)?.[0] ?? "  ";
   const splices: Splice[] = [];
-  const editing = { text, syntax, step, inexact: inexactNumbers(text), isInheriting, splices };
+  const editing = { text, syntax, step, inexact: inexactNumbers(text), keepsAliases, splices };
   edit(editing, syntax.locate(text), before, after, []);
   const result = spliced(
     text,
     splices.map((splice) => ({ ...splice, text: splice.text.replaceAll(/\r?\n/g, lineEnd) })),
   );
-  const document = isOpen ? result.replace(/\r?\n$/, "") : result;
+  const document = lacksFinalLineEnd ? result.replace(/\r?\n$/, "") : result;
   return encodedLike(data, document);
 }
 

@@ -5,7 +5,7 @@ import type { Child, Span, Style, Syntax } from "./syntax.ts";
 
 /** Records the splices that turn `before` into `after`, touching only the parts that differ. @throws EditError */
 export function edit(editing: Editing, span: Span, before: unknown, after: unknown, path: Path): void {
-  if (isSame(before, after) || (span.isAlias === true && editing.isInheriting)) return;
+  if (isSame(before, after) || (span.isAlias === true && editing.keepsAliases)) return;
   const { text, splices } = editing;
   const wanted = wantedChildren(editing, span, before, after, path);
   if (wanted === undefined) {
@@ -64,7 +64,7 @@ function entriesOf(editing: Editing, span: Span, before: Members, after: Members
   for (const [key, value] of Object.entries(after)) {
     // A key that has no entry in the text comes from a merge key.
     const isInherited = Object.hasOwn(before, key);
-    if (last.has(key) || (isInherited && (editing.isInheriting || isSame(before[key], value)))) continue;
+    if (last.has(key) || (isInherited && (editing.keepsAliases || isSame(before[key], value)))) continue;
     wanted.push({ kind: "new", key, value });
   }
   return wanted;
@@ -89,7 +89,10 @@ function itemsOf(
   });
 }
 
-/** If different numbers decode to the same value, it is impossible to know which item was removed. */
+/**
+ * Two long numbers in a list can decode to the same JavaScript number. If the caller removes one of them, this rejects
+ * the edit, because it might remove the other from the text.
+ */
 function assertUnambiguous({ inexact }: Editing, before: Items, removed: Items, path: Path): void {
   if (inexact.ambiguous.size === 0) return;
   for (const number of numbersIn(removed)) {
@@ -111,7 +114,7 @@ function changed(
   path: Path,
 ): Wanted {
   const { span } = child;
-  if (isSame(before, value) || (span.isAlias === true && editing.isInheriting)) return { kind: "kept", child };
+  if (isSame(before, value) || (span.isAlias === true && editing.keepsAliases)) return { kind: "kept", child };
   if (span.isFixed === true) throw new EditError("cannot be edited in place", path);
   // A block's lines determine its type, so the key is replaced along with them.
   const isBlock = span.layout === "block" || (layout === "block" && typeof value === "object" && value !== null);
@@ -133,7 +136,7 @@ export interface Editing {
    * If true, values that come from an alias or a merge key are expected to change at their source. If false, they are
    * written out explicitly.
    */
-  readonly isInheriting: boolean;
+  readonly keepsAliases: boolean;
   /** The changes so far. */
   readonly splices: Splice[];
 }

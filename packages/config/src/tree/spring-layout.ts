@@ -8,8 +8,8 @@ import { isObject, type Layer, type Layout, maxIssues, merged } from "./layers.t
 interface Key {
   value?: { readonly text: string; readonly znode: string };
   children?: Map<string, Key>;
-  /** Whether a key below this one is not a list index. */
-  hasNames?: true;
+  /** Set by a child such as `db.host`, but not by `hosts[0]`. A key whose children are all indexes becomes a list. */
+  hasNamedChild?: true;
 }
 
 /** The issues, ignored znodes and decoded size that are collected while a value is built. */
@@ -124,7 +124,7 @@ function partsOf(relativePath: string): Part[] {
 
 /** @throws LimitError */
 function childOf(parent: Key, { name, isIndex }: Part, size: DecodedSize): Key {
-  if (!isIndex) parent.hasNames = true;
+  if (!isIndex) parent.hasNamedChild = true;
   const known = parent.children?.get(name);
   if (known !== undefined) return known;
   // One znode's name can spell many keys.
@@ -155,8 +155,8 @@ function resolve(keys: readonly Key[], fallback: unknown, path: string[], findin
  * Spring also reads `hosts.0` as a list item if the target is a list. Only another context or the default shows that.
  */
 function isList(parent: Key, keys: readonly Key[], fallback: unknown): boolean {
-  if (!parent.hasNames) return true;
-  const overridesList = Array.isArray(fallback) || keys.some((key) => key.children !== undefined && !key.hasNames);
+  if (!parent.hasNamedChild) return true;
+  const overridesList = Array.isArray(fallback) || keys.some((key) => key.children !== undefined && !key.hasNamedChild);
   return overridesList && [...(parent.children?.keys() ?? [])].every((name) => indexPattern.test(name));
 }
 

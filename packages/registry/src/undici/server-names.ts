@@ -42,7 +42,7 @@ interface Probe {
  */
 export class ServerNames {
   /** Whether an instance's last request verified the URL's name, and not the address. */
-  readonly #isNamed = new WeakMap<ServiceInstance, boolean>();
+  readonly #usesUrlName = new WeakMap<ServiceInstance, boolean>();
   /** By origin. */
   readonly #probes = new Map<unknown, Probe>();
   readonly #waiting = new WaitingRequests();
@@ -59,7 +59,7 @@ export class ServerNames {
         send: (error) => this.#resume(tls, probe.tls, error, earlier),
         reject: (error, isAborted) => tls.fail(error, isAborted),
       });
-    } else if (this.#isNamed.has(tls.instance)) {
+    } else if (this.#usesUrlName.has(tls.instance)) {
       this.#send(tls);
     } else {
       let resolve: (error: Error | undefined) => void;
@@ -74,9 +74,9 @@ export class ServerNames {
 
   /** Keeps the name that has worked, unless the entry now describes another server. */
   onUpdate(before: ServiceInstance, after: ServiceInstance): void {
-    const isNamed = this.#isNamed.get(before);
+    const usesUrlName = this.#usesUrlName.get(before);
     const isSame = (["address", "sslPort", "registrationTimeUTC"] as const).every((key) => before[key] === after[key]);
-    if (isNamed !== undefined && isSame) this.#isNamed.set(after, isNamed);
+    if (usesUrlName !== undefined && isSame) this.#usesUrlName.set(after, usesUrlName);
   }
 
   /** Resolves when no request waits for a probe. */
@@ -90,47 +90,47 @@ export class ServerNames {
 
   /** One more probe follows a transient error. A probe for each request would add up the times of slow failures. */
   #resume(tls: TlsRequest, probe: TlsRequest, error: Error | undefined, earlier: Error | undefined): void {
-    if (error === undefined || tls.instance !== probe.instance || isCausedBy(probe.request, error)) {
+    if (error === undefined || tls.instance !== probe.instance || isCausedByRequest(probe.request, error)) {
       this.dispatch(tls, earlier);
-    } else if (isShared(error, earlier)) tls.fail(error);
+    } else if (failsWaitingRequest(error, earlier)) tls.fail(error);
     else if (earlier === undefined) this.dispatch(tls, error);
     else this.#send(tls);
   }
 
   /** @param settled called when the request starts, and when it ends */
   #send({ instance, name, request, handler, dispatch, fail }: TlsRequest, settled?: (error?: Error) => void): void {
-    const known = this.#isNamed.get(instance);
+    const known = this.#usesUrlName.get(instance);
     const giveUp = (error: Error): void => {
       settled?.(error);
       fail(error);
     };
-    const attempt = (isNamed: boolean, onFailure: (error: Error) => void): void => {
+    const attempt = (usesUrlName: boolean, onFailure: (error: Error) => void): void => {
       const observer: Observer = {
         started: () => {
-          this.#isNamed.set(instance, isNamed);
+          this.#usesUrlName.set(instance, usesUrlName);
           settled?.();
         },
         ended: ({ error }) => settled?.(error),
         failedEarly: (error) => {
           if (!mayBeHandshakeError(error) || isAbortOf(request, error) || isDestroyed(request.body)) return false;
-          if (isNamed === known && isInterrupted(error)) return false;
+          if (usesUrlName === known && isInterrupted(error)) return false;
           // undici is still emptying the queue of the failed connection.
           queueMicrotask(() => onFailure(error));
           return true;
         },
       };
-      const options = isNamed ? { ...request, servername: name } : request;
+      const options = usesUrlName ? { ...request, servername: name } : request;
       try {
         dispatch(options, observed(handler, observer));
       } catch (error) {
         giveUp(error as Error);
       }
     };
-    const isNamed = known ?? replacesStuckClients;
-    attempt(isNamed, (first) =>
-      attempt(!isNamed, (second) => {
-        this.#isNamed.delete(instance);
-        giveUp(isNamed ? errorToReport(first, second) : errorToReport(second, first));
+    const usesUrlName = known ?? replacesStuckClients;
+    attempt(usesUrlName, (first) =>
+      attempt(!usesUrlName, (second) => {
+        this.#usesUrlName.delete(instance);
+        giveUp(usesUrlName ? errorToReport(first, second) : errorToReport(second, first));
       }),
     );
   }
@@ -174,13 +174,13 @@ function errorToReport(forName: NodeJS.ErrnoException, forAddress: Error): Error
   return isMismatch && isSocketError(forAddress) ? forAddress : forName;
 }
 
-/** Whether the error says nothing about the instance. */
-function isCausedBy(request: Dispatcher.DispatchOptions, error: NodeJS.ErrnoException): boolean {
+/** A probe can fail because its caller aborted it or passed invalid options. Other requests may still succeed. */
+function isCausedByRequest(request: Dispatcher.DispatchOptions, error: NodeJS.ErrnoException): boolean {
   return isAbortOf(request, error) || error.code === "UND_ERR_INVALID_ARG" || error.code === "UND_ERR_NOT_SUPPORTED";
 }
 
 /** Whether a probe's error also fails a request that waited for it. */
-function isShared(error: NodeJS.ErrnoException, earlier: NodeJS.ErrnoException | undefined): boolean {
+function failsWaitingRequest(error: NodeJS.ErrnoException, earlier: NodeJS.ErrnoException | undefined): boolean {
   if (sharedErrors.has(error.code)) return true;
   if (earlier === undefined) return false;
   // An error without a code may come from an interceptor, and apply to only one request.

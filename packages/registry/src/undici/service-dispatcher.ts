@@ -254,9 +254,9 @@ export class ServiceDispatcher extends Dispatcher implements AsyncDisposable {
  * undici 8 accepts only its own kind of handler, so this wraps the legacy handlers that the global `fetch` of Node.js
  * 24 and earlier passes.
  */
-function adapted(dispatcher: Dispatching, handler: Handler): Dispatching {
+function adapted(dispatcher: DispatchTarget, handler: Handler): DispatchTarget {
   const { Dispatcher1Wrapper: Wrapper } = undici as {
-    readonly Dispatcher1Wrapper?: new (_: Dispatching) => Dispatcher;
+    readonly Dispatcher1Wrapper?: new (_: DispatchTarget) => Dispatcher;
   };
   return Wrapper === undefined || "onRequestStart" in handler ? dispatcher : new Wrapper(dispatcher);
 }
@@ -267,7 +267,7 @@ function adapted(dispatcher: Dispatching, handler: Handler): Dispatching {
 const adaptHandlers: Interceptor = (dispatch) => (request, handler) =>
   adapted({ dispatch }, handler).dispatch(request, handler);
 
-type Dispatching = Pick<Dispatcher, "dispatch">;
+type DispatchTarget = Pick<Dispatcher, "dispatch">;
 type Interceptor = Parameters<Dispatcher["compose"]>[number];
 
 /**

@@ -11,9 +11,9 @@ const counterPath = /(?<![a-z])counters?(?![a-z])[^/]*(\/[^/]+)?$/i;
  * Counters of `@quorate/sync` and Apache Curator: 4 or 8 bytes that are not text. Decimal digits are too common, so
  * they count only if the path suggests a counter.
  *
- * @param isOthers whether a znode belongs to another layout
+ * @param isInOtherLayout whether a znode belongs to another layout
  */
-export function counterLayout(isOthers: (znode: CachedNode, tree: ZnodeTree) => boolean): Layout<CounterItem> {
+export function counterLayout(isInOtherLayout: (znode: CachedNode, tree: ZnodeTree) => boolean): Layout<CounterItem> {
   return {
     kind: "counter",
 
@@ -27,7 +27,7 @@ export function counterLayout(isOthers: (znode: CachedNode, tree: ZnodeTree) => 
     itemAt(path, tree) {
       const znode = tree.get(path);
       const number = znode && numberIn(znode);
-      if (znode === undefined || number === undefined || isOthers(znode, tree)) return undefined;
+      if (znode === undefined || number === undefined || isInOtherLayout(znode, tree)) return undefined;
       if (number.layout === "text" && tree.children(path).length > 0) return undefined;
       return { item: { kind: "counter", path, ...number, changedMs: Number(znode.stat.mtime) } };
     },

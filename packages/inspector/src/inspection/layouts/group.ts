@@ -10,11 +10,11 @@ import { decodeText, listParticipants, omittedCount, participantOf } from "./par
  * Groups of `@quorate/liveness`, and all other ephemeral znodes: those of Curator's `GroupMember` and `PersistentNode`,
  * of kazoo's `Party` and of other programs.
  *
- * @param isOthers whether a znode belongs to another layout
+ * @param isInOtherLayout whether a znode belongs to another layout
  */
-export function groupLayout(isOthers: (znode: CachedNode) => boolean): Layout<GroupItem> {
-  const isFree = memoize((znode) => !isOthers(znode));
-  const isMember = (znode: CachedNode): boolean => isEphemeral(znode) && isFree(znode);
+export function groupLayout(isInOtherLayout: (znode: CachedNode) => boolean): Layout<GroupItem> {
+  const isInNoOtherLayout = memoize((znode) => !isInOtherLayout(znode));
+  const isMember = (znode: CachedNode): boolean => isEphemeral(znode) && isInNoOtherLayout(znode);
   return {
     kind: "group",
 

@@ -31,7 +31,7 @@ function isMarked(znode: CachedNode): boolean {
 }
 
 /** A number may also be a queue's item or a configuration. */
-function isOthersData(znode: CachedNode, tree: ZnodeTree): boolean {
+function isDataOfOtherLayout(znode: CachedNode, tree: ZnodeTree): boolean {
   return isMarked(znode) || configLayout.itemAt(znode.path, tree, undefined) !== undefined;
 }
 
@@ -39,7 +39,7 @@ function isOthersData(znode: CachedNode, tree: ZnodeTree): boolean {
 export const layouts: readonly Layout[] = [
   ...marked,
   doubleBarrierLayout,
-  latchLayout(isOthersData),
-  counterLayout(isOthersData),
+  latchLayout(isDataOfOtherLayout),
+  counterLayout(isDataOfOtherLayout),
   groupLayout(isMarked),
 ];

@@ -11,9 +11,9 @@ const latchPath = /(?<![a-z])latch(es)?(?![a-z])[^/]*(\/[^/]+)?$/i;
 /**
  * Count-down latches of `@quorate/sync`: a count in decimal digits, and a child with a UUID for each count-down.
  *
- * @param isOthers whether a znode belongs to another layout
+ * @param isInOtherLayout whether a znode belongs to another layout
  */
-export function latchLayout(isOthers: (znode: CachedNode, tree: ZnodeTree) => boolean): Layout<LatchItem> {
+export function latchLayout(isInOtherLayout: (znode: CachedNode, tree: ZnodeTree) => boolean): Layout<LatchItem> {
   return {
     kind: "latch",
 
@@ -26,7 +26,7 @@ export function latchLayout(isOthers: (znode: CachedNode, tree: ZnodeTree) => bo
     itemAt(path, tree, before) {
       const znode = tree.get(path);
       const count = znode && countIn(znode);
-      if (znode === undefined || count === undefined || isOthers(znode, tree)) return undefined;
+      if (znode === undefined || count === undefined || isInOtherLayout(znode, tree)) return undefined;
       const names = tree.children(path).toSorted();
       // `reset()` deletes the count-downs.
       const wasReset = names.length === 0 && before !== undefined && before.inferred !== true;

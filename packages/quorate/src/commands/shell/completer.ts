@@ -28,9 +28,9 @@ export async function completions(
   const typed = line.slice(last.start);
   try {
     const before = words.length === 0 ? [] : translateZkCli(words);
-    const { texts, isWhole } = await candidatesFor([...before, last.text], context);
+    const { texts, appendsSpace } = await candidatesFor([...before, last.text], context);
     const fitting = texts.filter((text) => text.startsWith(last.text)).sort();
-    const end = isWhole && fitting.length === 1 ? " " : "";
+    const end = appendsSpace && fitting.length === 1 ? " " : "";
     return [fitting.map((text) => quoteWord(text) + end), typed];
   } catch {
     return [[], typed];
@@ -40,13 +40,13 @@ export async function completions(
 interface Candidates {
   readonly texts: readonly string[];
   /** Whether to append a space. A znode path gets none, because a child's name may follow. */
-  readonly isWhole: boolean;
+  readonly appendsSpace: boolean;
 }
 
 async function candidatesFor(words: readonly string[], context: CompletionContext): Promise<Candidates> {
   const { command, rest } = findInvocation(await context.programFor(words), words);
   const typed = rest.at(-1) ?? "";
-  const whole = (texts: readonly string[]): Candidates => ({ texts, isWhole: true });
+  const whole = (texts: readonly string[]): Candidates => ({ texts, appendsSpace: true });
   // The words after -- belong to the child command.
   if (rest.slice(0, -1).includes("--")) return whole([]);
   const option = optionBefore(command, rest);
@@ -56,7 +56,7 @@ async function candidatesFor(words: readonly string[], context: CompletionContex
   const names = command.commands.map((one) => one.name());
   // `schedule` takes either a subcommand or a path.
   if (names.length > 0 && (!isPath || names.some((name) => name.startsWith(typed)))) return whole(names);
-  return { texts: isPath ? await znodesAt(typed, context) : [], isWhole: false };
+  return { texts: isPath ? await znodesAt(typed, context) : [], appendsSpace: false };
 }
 
 /** Lists the children of the path up to the last slash, keeping that prefix as typed. */
