@@ -1,7 +1,6 @@
 import type { Operation, OperationName, Reply } from "@quorate/protocol";
 import { onAbort, pause } from "../async/abort.ts";
 import { Gate, type WaitOptions } from "../async/gate.ts";
-import { inBackground } from "../diagnostics/callers.ts";
 import type { Logger } from "../diagnostics/logger.ts";
 import { allCapabilities, type DriverInfo, sharedCapabilities } from "../driver/capabilities.ts";
 import type { Capability } from "../driver/capability.ts";
@@ -18,13 +17,12 @@ import { ClosedError, SessionExpiredError } from "../errors/client-errors.ts";
 import { checkSupport } from "../errors/unsupported.ts";
 import type { Route } from "../operations/route.ts";
 import { transientBackoffMs } from "../retry/backoff.ts";
-import { wallClockMs } from "../time/clock.ts";
-import { certainUntil, marginOf } from "../time/session-deadline.ts";
 import { isSimulated, outsideSimulation } from "../time/simulation-scope.ts";
-import { clampDelay, nextImmediate, timers } from "../time/timers.ts";
+import { timers } from "../time/timers.ts";
 import type { SessionLink } from "../watch/session-link.ts";
 import type { WatchHub } from "../watch/watch-hub.ts";
 import { ContainerSweeper, type SweeperLink } from "./container-sweeper.ts";
+import { DeadlineMonitor } from "./deadline-monitor.ts";
 import { EphemeralLedger } from "./ephemeral-ledger.ts";
 import { deleteRevivedEphemerals } from "./revived-ephemerals.ts";
 
@@ -52,7 +50,7 @@ export class SessionCore implements Route, SessionLink {
   readonly containers: ContainerSweeper;
   readonly #driver: Driver;
   readonly #session: DriverSession;
-  readonly #marginMs: number | undefined;
+  readonly #deadline: DeadlineMonitor;
   readonly #hooks: SessionHooks;
   readonly #gate = new Gate();
   readonly #controller = new AbortController();
@@ -63,19 +61,8 @@ export class SessionCore implements Route, SessionLink {
   #nextBackoffWarningAt = 0;
   #info: Connected | undefined;
   #ended: Error | undefined;
-  #endedAt: number | undefined;
-  #disconnectedAt = 0;
   /** What the driver last reported, whatever the clock says. */
   #hasConnection = false;
-  /** Set from when a caller finds the deadline passed until the session has ended or the deadline has moved. */
-  #pendingCheck: Promise<void> | undefined;
-  /** The last computed deadline, on the monotonic clock and on the wall clock, which also advances during sleep. */
-  #safeUntil = 0;
-  #safeUntilWallMs = 0;
-  /** The wall clock and the last acknowledgement when `canSend` last checked the deadline. */
-  #checkedAtWallMs = Number.NaN;
-  #checkedAcknowledgement: number | undefined;
-  #timer: ReturnType<typeof setTimeout> | undefined;
 
   constructor(
     driver: Driver,
@@ -89,7 +76,6 @@ export class SessionCore implements Route, SessionLink {
     this.watches = watches;
     this.logger = options.logger;
     this.ephemerals = new EphemeralLedger(this, options.maxRequestBytes);
-    this.#marginMs = marginMs;
     this.#hooks = hooks;
     this.#driver = driver;
     // Thousands of leases listen to this signal briefly. A permanent listener keeps onAbort() from recreating its
@@ -111,6 +97,11 @@ export class SessionCore implements Route, SessionLink {
         }
         watches.dispatch(event);
       },
+    });
+    this.#deadline = new DeadlineMonitor(this.#session, marginMs, {
+      passed: () => this.#lose(deadlinePassed(), false),
+      // Calls and watches that found the session overdue continue as after a reconnect.
+      recovered: (info) => this.#connected(info),
     });
   }
 
@@ -140,18 +131,9 @@ export class SessionCore implements Route, SessionLink {
     return this.#hasConnection && !this.isOverdue;
   }
 
-  /**
-   * `connected` for the path of a request, where a burst reads only the wall clock within one millisecond. That
-   * clock advances both while the process is stopped and while the machine sleeps.
-   */
+  /** Like `connected`, but cheaper for a burst of requests. */
   get canSend(): boolean {
-    if (!this.#hasConnection || this.#pendingCheck !== undefined) return false;
-    const wallMs = wallClockMs();
-    const { acknowledgedAt } = this.#session;
-    if (wallMs === this.#checkedAtWallMs && acknowledgedAt === this.#checkedAcknowledgement) return true;
-    this.#checkedAtWallMs = wallMs;
-    this.#checkedAcknowledgement = acknowledgedAt;
-    return !this.isOverdue;
+    return this.#hasConnection && (this.#deadline.reuseCheck() || !this.isOverdue);
   }
 
   /**
@@ -165,16 +147,9 @@ export class SessionCore implements Route, SessionLink {
 
   /** While the session is overdue, a promise that resolves when it no longer is. */
   get pendingCheck(): Promise<void> | undefined {
-    return this.#isCalledBySimulation ? outsideSimulation(() => this.#checkIfOverdue()) : this.#checkIfOverdue();
-  }
-
-  #checkIfOverdue(): Promise<void> | undefined {
-    if (this.#ended !== undefined || this.#info === undefined) return undefined;
-    if (this.#pendingCheck !== undefined) return this.#pendingCheck;
-    // Responses only extend the deadline, so the last result holds until a clock reaches it.
-    if (timers.performance.now() < this.#safeUntil && wallClockMs() < this.#safeUntilWallMs) return undefined;
-    if (this.#refreshTimeLeftMs() <= 0) this.#pendingCheck = inBackground(() => this.#checkDeadlineAfterIo());
-    return this.#pendingCheck;
+    return this.#isCalledBySimulation
+      ? outsideSimulation(() => this.#deadline.checkIfOverdue())
+      : this.#deadline.checkIfOverdue();
   }
 
   /** The `performance.now()` timestamp at which the last request that confirmed the session was sent. */
@@ -191,15 +166,7 @@ export class SessionCore implements Route, SessionLink {
    * since the last response, the deadline is earlier by that duration, because the servers' clocks kept running.
    */
   get validUntil(): number {
-    return this.#isCalledBySimulation ? outsideSimulation(() => this.#deadline()) : this.#deadline();
-  }
-
-  #deadline(): number {
-    if (this.#endedAt !== undefined) return this.#endedAt;
-    if (this.#info === undefined) return Number.NEGATIVE_INFINITY;
-    const { negotiatedTimeoutMs } = this.#info;
-    const marginMs = marginOf(negotiatedTimeoutMs, this.#marginMs);
-    return certainUntil(this.#session, negotiatedTimeoutMs, marginMs);
+    return this.#isCalledBySimulation ? outsideSimulation(() => this.#deadline.validUntil) : this.#deadline.validUntil;
   }
 
   /** The current time on the clock of `validUntil`, in milliseconds. */
@@ -351,13 +318,12 @@ export class SessionCore implements Route, SessionLink {
     this.#info = info;
     this.capabilities = sharedCapabilities(this.driverInfo);
     this.#hasConnection = true;
-    // This server may have granted a shorter timeout.
-    this.#safeUntil = Number.NEGATIVE_INFINITY;
+    this.#deadline.connected(info);
     this.#gate.open();
     this.containers.connected(info.readOnly ? undefined : this.#sweeperLink());
     this.#hooks.connected(info);
     if (this.ephemerals.isCheckDue && !info.readOnly) void deleteRevivedEphemerals(this);
-    this.#watchDeadline();
+    this.#deadline.startPolling();
   }
 
   /** Bypasses `request()`, because the sweep is not a use of a container, and continues during `end()`. */
@@ -368,69 +334,12 @@ export class SessionCore implements Route, SessionLink {
   #disconnected(cause: Error): void {
     if (this.#ended !== undefined) return;
     this.containers.disconnected();
-    this.#disconnectedAt = timers.performance.now();
+    this.#deadline.disconnected();
     this.#hasConnection = false;
     this.#gate.close();
     this.ephemerals.disconnected();
     this.#hooks.suspended(cause);
     for (const listener of [...this.#suspensionListeners]) listener(cause);
-  }
-
-  /**
-   * The time until the client gives up the session. A session that a read-only server opened is never valid, but it has
-   * no leases either, so it lasts while a server serves its reads.
-   */
-  #timeLeftMs(): number {
-    const now = timers.performance.now();
-    if (this.#info?.readOnly !== true || this.#session.acknowledgedAt !== undefined) return this.validUntil - now;
-    return (this.#hasConnection ? now : this.#disconnectedAt) + this.#info.negotiatedTimeoutMs - now;
-  }
-
-  #refreshTimeLeftMs(): number {
-    const [now, wallMs] = [timers.performance.now(), wallClockMs()];
-    const leftMs = this.#timeLeftMs();
-    this.#safeUntil = now + leftMs;
-    this.#safeUntilWallMs = wallMs + Math.floor(leftMs);
-    return leftMs;
-  }
-
-  /**
-   * Polls the deadline, which every response extends. A single timer for the deadline is not enough: timers stop while
-   * the machine sleeps, so it would fire late.
-   */
-  #watchDeadline(): void {
-    timers.clearTimeout(this.#timer);
-    if (this.#ended !== undefined) return;
-    this.#schedulePoll(this.#timeLeftMs());
-  }
-
-  #schedulePoll(leftMs: number): void {
-    this.#timer = timers.setTimeout(this.#poll, Math.min(clampDelay(leftMs), deadlinePollMs));
-    this.#timer.unref();
-  }
-
-  readonly #poll = (): void => {
-    const leftMs = this.#refreshTimeLeftMs();
-    if (leftMs > 0) this.#schedulePoll(leftMs);
-    // After a blocked event loop, the socket may hold unread responses that extend the deadline.
-    else timers.setImmediate(() => this.#checkDeadline());
-  };
-
-  /** If the caller runs in an I/O callback, the event loop reads the socket only after the first immediate. */
-  async #checkDeadlineAfterIo(): Promise<void> {
-    await nextImmediate();
-    await nextImmediate();
-    this.#checkDeadline();
-  }
-
-  #checkDeadline(): void {
-    if (this.#ended !== undefined) return;
-    if (this.#timeLeftMs() <= 0) return this.#lose(deadlinePassed(), false);
-    const wasOverdue = this.#pendingCheck !== undefined;
-    this.#pendingCheck = undefined;
-    // Calls and watches that found the session overdue continue as after a reconnect.
-    if (wasOverdue && this.#hasConnection) this.#connected(this.#info as Connected);
-    else this.#watchDeadline();
   }
 
   #lose(reason: Error, fatal: boolean): void {
@@ -444,10 +353,9 @@ export class SessionCore implements Route, SessionLink {
    */
   #finish(reason: Error, notifyOwner: () => void, closing: CloseOptions | "later" = {}): void {
     if (this.#ended !== undefined) return;
-    this.#endedAt = Math.min(this.validUntil, timers.performance.now());
+    this.#deadline.end(Math.min(this.validUntil, timers.performance.now()));
     this.#ended = reason;
     this.#hasConnection = false;
-    timers.clearTimeout(this.#timer);
     this.#suspensionListeners.clear();
     this.#closeListeners.clear();
     this.ephemerals.close();
@@ -463,9 +371,6 @@ export class SessionCore implements Route, SessionLink {
 
 /** Thousands of requests may back off together, so one warning covers all of them for this long. */
 const backoffWarningIntervalMs = 30_000;
-
-/** The longest time until a session notices that the machine has slept. Reading `validUntil` notices it immediately. */
-const deadlinePollMs = 250;
 
 /**
  * How long `end()` waits for a pending handshake, in milliseconds. Without its response the client cannot close the
@@ -498,10 +403,10 @@ export class IdleWaiter {
 
   count(reply: Promise<unknown>): void {
     this.#inFlight++;
-    const over = (): void => {
+    const onSettled = (): void => {
       if (--this.#inFlight === 0) this.#onIdle();
     };
-    reply.then(over, over);
+    reply.then(onSettled, onSettled);
   }
 }
 
