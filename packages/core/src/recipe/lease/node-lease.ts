@@ -66,6 +66,16 @@ const watchAfterMs = 100;
 const delayedWatchesOf = sessionLocal(({ signal }) => new TimerQueue(signal, { delayMs: watchAfterMs }));
 
 /**
+ * How far the holder has got with ending the lease. A loss is recorded separately, because a lost lease is still
+ * released, and a write in flight may still succeed.
+ *
+ * - `open`: a deletion of the znode is a loss.
+ * - `writing`: a write of `endBy()` is in flight, so a deletion is expected. If it fails, the lease is `open` again.
+ * - `released`: the release has begun, or `endBy()` has succeeded. This is final.
+ */
+type Phase = "open" | "writing" | "released";
+
+/**
  * A lease that is backed by one ephemeral znode. `acquireLease()` returns one; construct it directly for a znode that
  * the recipe created itself.
  */
@@ -86,12 +96,11 @@ export class NodeLease implements Lease {
   readonly #checks: NonNullable<NodeLeaseOptions["checks"]>;
   readonly #deadline: NodeLeaseOptions["deadline"];
   #watch: DeletionWatch | undefined;
-  #isEnding = false;
-  #ending: Promise<void> | undefined;
-  /** Set by the call of `release()`, which may still be waiting for `#ending`. */
+  #phase: Phase = "open";
+  /** Resolves when the calls that were passed to `keepUntil()` have settled. */
+  #pendingCalls: Promise<void> | undefined;
+  /** Set by the call of `release()`, which may still be waiting for `#pendingCalls`. */
   #released: Promise<void> | undefined;
-  /** Whether the release has begun, or `endBy()` has succeeded. */
-  #isReleased = false;
   /** `performance.now()` of the loss or the release, whichever came first. */
   #endedAt = Number.POSITIVE_INFINITY;
 
@@ -120,7 +129,7 @@ export class NodeLease implements Lease {
       offSuspended?.();
     };
     const onDeleted = (): void => {
-      if (!this.#isEnding) this.#lose("node-deleted", "its znode was deleted");
+      if (this.#phase === "open") this.#loseZnode();
     };
     this.#watch = watch;
     if (watch !== undefined) {
@@ -158,7 +167,7 @@ export class NodeLease implements Lease {
 
   #assertHeld(isAfterRelease: boolean): void {
     if (this.#loss.error !== undefined) throw this.#loss.error;
-    if (isAfterRelease || this.#isReleased) throw this.#releasedError();
+    if (isAfterRelease || this.#phase === "released") throw this.#releasedError();
     const { nowMs } = coreOf(this.#session);
     if (nowMs >= this.#session.validUntil) {
       throw this.#error("deadline-passed", "no server confirmed the session in time");
@@ -170,7 +179,7 @@ export class NodeLease implements Lease {
 
   /** Marks the lease as lost because the `deadline` option has passed. Does nothing after a release or another loss. */
   expire(cause?: unknown): void {
-    if (!this.#isReleased) this.#lose("deadline-passed", "it was not renewed in time", cause);
+    if (this.#phase !== "released") this.#lose("deadline-passed", "it was not renewed in time", cause);
   }
 
   transaction(): LeaseTransaction {
@@ -186,15 +195,15 @@ export class NodeLease implements Lease {
       assertHeld: () => this.assertHeld(),
       keepUntil: (call) => this.keepUntil(call),
       gone: (cause) =>
-        this.#isReleased || (this.#released !== undefined && !this.#isEnding)
+        this.#phase === "released" || (this.#released !== undefined && this.#phase === "open")
           ? this.#releasedError(cause)
-          : this.#lose("node-deleted", "its znode was deleted", cause),
+          : this.#loseZnode(cause),
     };
   }
 
   /** Takes effect after earlier commits and calls of `endBy()`, and does nothing if one of the latter succeeds. */
   release(): Promise<void> {
-    this.#released ??= this.#ending?.then(() => this.#release()) ?? this.#release();
+    this.#released ??= this.#pendingCalls?.then(() => this.#release()) ?? this.#release();
     return this.#released;
   }
 
@@ -206,32 +215,32 @@ export class NodeLease implements Lease {
    * @throws LeaseLostError if the lease is not held, before anything is written; the write's error
    */
   endBy(write: () => Promise<void>): Promise<void> {
-    const ending = Promise.resolve(this.#ending).then(() => this.#endBy(write));
+    const ending = Promise.resolve(this.#pendingCalls).then(() => this.#endBy(write));
     this.keepUntil(ending);
     return ending;
   }
 
   /** Makes a later `release()` or `endBy()` wait until this call has settled, so that calls take effect in order. */
   keepUntil(call: Promise<unknown>): void {
-    const earlier = this.#ending;
+    const earlier = this.#pendingCalls;
     const forget = (): void => {
-      if (this.#ending === settled) this.#ending = undefined;
+      if (this.#pendingCalls === settled) this.#pendingCalls = undefined;
     };
     const settled: Promise<void> = (earlier === undefined ? call : Promise.allSettled([earlier, call])).then(
       forget,
       forget,
     );
-    this.#ending = settled;
+    this.#pendingCalls = settled;
   }
 
   /** For a write of `endBy()` that waits before it sends anything: a deletion of the znode meanwhile is a loss. */
   async beforeWrite<T>(preparing: Promise<T>): Promise<T> {
-    this.#isEnding = false;
-    if (this.#watch?.isGone === true) this.#lose("node-deleted", "its znode was deleted");
+    this.#enter("open");
+    if (this.#watch?.isGone === true) this.#loseZnode();
     try {
       return await preparing;
     } finally {
-      this.#isEnding = true;
+      this.#enter("writing");
     }
   }
 
@@ -244,10 +253,8 @@ export class NodeLease implements Lease {
   }
 
   async #release(): Promise<void> {
-    if (this.#isReleased) return;
-    this.#isReleased = true;
-    this.#end();
-    this.#watch?.abandon();
+    if (this.#phase === "released") return;
+    this.#markReleased();
     try {
       await this.#deleteHold();
     } catch (error) {
@@ -265,20 +272,33 @@ export class NodeLease implements Lease {
   async #endBy(write: () => Promise<void>): Promise<void> {
     // An earlier release() has begun by now, and a later one waits for this call.
     this.#assertHeld(false);
-    this.#isEnding = true;
+    this.#enter("writing");
     try {
       await write();
     } catch (error) {
-      this.#isEnding = false;
+      this.#enter("open");
       // If the session ended before anything was applied, report the lost lease instead.
       const isEnded = error instanceof SessionExpiredError || error instanceof ClosedError;
       if (isEnded && error.outcome === "not-applied") this.#assertHeld(false);
-      if (this.#watch?.isGone === true) this.#lose("node-deleted", "its znode was deleted", error);
+      if (this.#watch?.isGone === true) this.#loseZnode(error);
       throw error;
     }
-    this.#isReleased = true;
+    this.#markReleased();
+  }
+
+  /** The wait of `beforeWrite()` may outlast its write, and must not undo a release. */
+  #enter(phase: Phase): void {
+    if (this.#phase !== "released") this.#phase = phase;
+  }
+
+  #markReleased(): void {
+    this.#enter("released");
     this.#end();
     this.#watch?.abandon();
+  }
+
+  #loseZnode(cause?: unknown): LeaseLostError {
+    return this.#lose("node-deleted", "its znode was deleted", cause);
   }
 
   #loseSession(): void {
