@@ -4,6 +4,7 @@ import type { CallTarget } from "../errors/client-errors.ts";
 import { AbortedError, type Outcome, TimeoutError } from "../errors/client-errors.ts";
 import { clampDelay, ignoresFakeTimers, timers } from "../time/timers.ts";
 import { isMassAbort, onAbort } from "./abort.ts";
+import { attempted } from "./promises.ts";
 
 /** The cancellation and timeout options that every asynchronous call accepts. */
 export interface CallOptions {
@@ -68,7 +69,7 @@ export async function withDeadlineSignal<T>(
     };
     const unsubscribe = onAbort(signal, () => stop(aborted(signal as AbortSignal, context)));
     let cleanup: Promise<unknown> = Promise.resolve();
-    cleanup = started(run, controller.signal).then(
+    cleanup = attempted(() => run(controller.signal)).then(
       (value) => {
         if (controller.signal.aborted) return discard?.(value);
         settle();
@@ -152,7 +153,7 @@ export function withCallerSignal<T>(
     if (signal.aborted) throw aborted(signal, { ...context, outcome: () => "not-applied" });
     const off = onAbort(signal, () => reject(aborted(signal, context)));
     // After an abort, neither of these has an effect.
-    started(() => run({ signal }), signal).then(
+    attempted(() => run({ signal })).then(
       (value) => {
         off();
         resolve(value);
@@ -163,11 +164,6 @@ export function withCallerSignal<T>(
       },
     );
   });
-}
-
-/** Calls `run` synchronously, and turns a synchronous exception into a rejection. */
-async function started<T>(run: (signal: AbortSignal) => Promise<T>, signal: AbortSignal): Promise<T> {
-  return run(signal);
 }
 
 /** @throws InvalidArgumentError if an option is unknown, or `signal` or `timeoutMs` is invalid */
