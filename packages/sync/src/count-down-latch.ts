@@ -7,7 +7,6 @@ import {
   NoNodeError,
   type Stat,
   systemRandom,
-  type WatchMode,
   type Znode,
 } from "@quorate/core";
 import {
@@ -30,7 +29,7 @@ import {
   validatePath,
   withCallerSignal,
 } from "@quorate/core/internal";
-import { type CallOptions, withDeadline } from "@quorate/core/recipe";
+import { type CallOptions, ignoreNoNode, withDeadline } from "@quorate/core/recipe";
 import { CountMismatchError } from "./count-mismatch.ts";
 import { awaitSessionExpiry } from "./session-expiry.ts";
 import { SharedWait } from "./shared-wait.ts";
@@ -184,12 +183,23 @@ export class CountDownLatch {
     await withDeadline(options, context, (inner) => WriteAttempts.track((attempts) => this.#reset(attempts, inner)));
   }
 
-  #untilOpen(inner: CallOptions): Promise<boolean> {
-    return watchUntil(this.#client, { path: this.path, mode: "children", signal: inner.signal }, async () => {
-      if ((await this.#state(inner)).count > 0) return undefined;
-      // The connected server may not have seen a reset yet.
-      return (await this.#newestState(inner)).count === 0 || undefined;
-    });
+  /** Checks the latch now and after every watch event. Retries transient errors, across sessions. */
+  async #untilOpen(inner: CallOptions): Promise<void> {
+    // One more check covers all events that arrive during a check.
+    const watch = this.#client.watch(this.path, { mode: "children", signal: inner.signal, bufferSize: 1 });
+    // The second read is needed because the connected server may not have seen a reset yet.
+    const isOpen = async (): Promise<boolean> =>
+      (await this.#state(inner)).count === 0 && (await this.#newestState(inner)).count === 0;
+    try {
+      // A read before the watch is armed could miss a change.
+      await watch.ready;
+      if (await this.#retry(inner, isOpen)) return;
+      for await (const _ of watch) if (await this.#retry(inner, isOpen)) return;
+    } finally {
+      void watch.close();
+    }
+    inner.signal?.throwIfAborted();
+    throw new ClosedError("the client was closed", { path: this.path });
   }
 
   /** @returns whether this id had already been counted */
@@ -259,14 +269,11 @@ export class CountDownLatch {
 
   /** Whether the count-down holds this token, which means that this call created it. */
   async #hasToken(child: string, token: string, lost: Error, inner: CallOptions): Promise<boolean> {
-    try {
-      // A count-down that this client cannot read was created by another client.
-      const znode = await catchNoAuth(this.#retry(inner, () => this.#client.get(child, inner)));
-      return znode !== "unreadable" && decodeText(znode.data) === token;
-    } catch (error) {
-      // The latch was reset meanwhile.
-      throw error instanceof NoNodeError ? lost : error;
-    }
+    const znode = await ignoreNoNode(catchNoAuth(this.#retry(inner, () => this.#client.get(child, inner))));
+    // The latch was reset meanwhile.
+    if (znode === undefined) throw lost;
+    // A count-down that this client cannot read was created by another client.
+    return znode !== "unreadable" && decodeText(znode.data) === token;
   }
 
   async #reset(attempts: WriteAttempts, inner: CallOptions): Promise<void> {
@@ -323,11 +330,8 @@ export class CountDownLatch {
   async #read(inner: CallOptions): Promise<Znode> {
     const client = this.#client;
     for (;;) {
-      try {
-        return await client.get(this.path, inner);
-      } catch (error) {
-        if (!(error instanceof NoNodeError)) throw error;
-      }
+      const znode = await ignoreNoNode(client.get(this.path, inner));
+      if (znode !== undefined) return znode;
       try {
         const options = { ...inner, parents: "container", acl: this.#acl } as const;
         await client.create(this.path, String(this.#initial), options);
@@ -340,34 +344,4 @@ export class CountDownLatch {
 
 function decodeText(data: Uint8Array | null): string {
   return Buffer.from(data ?? []).toString();
-}
-
-/**
- * Runs `check` now and after every watch event, until it returns a result. Retries transient errors, across
- * sessions, and removes its watch afterwards.
- *
- * @throws errors of `check`; the signal's reason; ClosedError
- */
-async function watchUntil<T>(
-  client: Client,
-  { path, mode, signal }: { readonly path: string; readonly mode: WatchMode; readonly signal: AbortSignal | undefined },
-  check: () => Promise<T | undefined>,
-): Promise<T> {
-  // One more check covers all events that arrive during a check.
-  const watch = client.watch(path, { mode, signal, bufferSize: 1 });
-  const tryCheck = (): Promise<T | undefined> => retryIdempotent(client, check, signal);
-  try {
-    // A read before the watch is armed could miss a change.
-    await watch.ready;
-    const seen = await tryCheck();
-    if (seen !== undefined) return seen;
-    for await (const _ of watch) {
-      const now = await tryCheck();
-      if (now !== undefined) return now;
-    }
-  } finally {
-    void watch.close();
-  }
-  signal?.throwIfAborted();
-  throw new ClosedError("the client was closed", { path });
 }
