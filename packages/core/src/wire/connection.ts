@@ -149,11 +149,11 @@ export class Connection implements SessionConnection, HeartbeatTarget {
     return promise;
   }
 
-  rearm(late: (isArmed: boolean) => void): void {
+  rearm(onDelay: (isArmed: boolean) => void): void {
     this.#rearmer = new WatchRearmer({
       frames: (isRetry) => this.#watches.frames(this.#resumedFromZxid, this.#outbox.maxRequestBytes, isRetry),
       send: (frame) => this.#rearm(frame),
-      late,
+      late: onDelay,
     });
   }
 

@@ -19,8 +19,11 @@ export interface SessionConnection {
   authenticate(credential: Credential): Promise<void>;
   /** Also accepts `closeSession`. The reply to `create` includes its zxid. */
   request(operation: Operation): Promise<never>;
-  /** Registers the session's watches with the server. If that needs a retry, calls `late` before and after. */
-  rearm(late: (isArmed: boolean) => void): void;
+  /**
+   * Registers the session's watches with the server. If the server throttles that request, the watches report nothing
+   * until a retry succeeds. `onDelay` is then called with false, and with true when they are registered.
+   */
+  rearm(onDelay: (isArmed: boolean) => void): void;
   startHeartbeat(sessionTimeoutMs: number, responseTimeoutMs: number): void;
   /**
    * Drops the unsent requests and writes closeSession, without the event loop.

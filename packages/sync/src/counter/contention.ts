@@ -82,7 +82,10 @@ export class Contention {
     return delayMs;
   }
 
-  /** Limits the time that is lost on a busy ensemble, where every write has a gap. */
+  /**
+   * On a busy ensemble, writes to other znodes leave a gap in the zxids before every write, as a competitor would. A
+   * counter that paused at each gap would mostly wait, so it makes this many writes between two pauses.
+   */
   #writesBetweenYields(now: number): number {
     if (now >= this.#contendedUntil) return maxWritesBetweenYields;
     // At least 2, because the gap before the first write of a turn holds this counter's own failed writes.

@@ -32,7 +32,7 @@ export interface Step {
   markerVersion?: number | undefined;
 }
 
-interface Pending {
+interface PendingStep {
   readonly step: Step;
   resolve(committed: Committed | undefined): void;
   reject(error: unknown): void;
@@ -48,9 +48,9 @@ const maxBatchSteps = 128;
 export class ClaimBatcher {
   readonly marker: Marker;
   readonly #limit: BatchLimit;
-  #waiting: Pending[] = [];
+  #waiting: PendingStep[] = [];
   /** The rest of a failed batch. It is sent first and takes no new steps, whose failures could starve it. */
-  readonly #retries: Pending[][] = [];
+  readonly #retries: PendingStep[][] = [];
   #isRunning = false;
 
   constructor(marker: Marker, limit: BatchLimit) {
@@ -100,7 +100,7 @@ export class ClaimBatcher {
   }
 
   /** The first step is included whatever its size. */
-  #nextBatch(): Pending[] {
+  #nextBatch(): PendingStep[] {
     const source = this.#retries[0] ?? this.#waiting;
     let [count, freeBytes] = [0, this.#limit.bytes];
     for (const { step } of source) {
@@ -113,7 +113,7 @@ export class ClaimBatcher {
     return withoutWithdrawn(batch);
   }
 
-  async #send(batch: Pending[]): Promise<void> {
+  async #send(batch: PendingStep[]): Promise<void> {
     let bytes = 0;
     for (const { step } of batch) {
       step.markerVersion = this.marker.version + 1;
@@ -138,7 +138,7 @@ export class ClaimBatcher {
   }
 
   /** Rejects the steps that caused the error, and retries the others. */
-  async #recover(batch: Pending[], error: unknown, bytes: number): Promise<void> {
+  async #recover(batch: PendingStep[], error: unknown, bytes: number): Promise<void> {
     if (error instanceof ServerError) this.#retryIfTransient(batch, error);
     const concernsAll = this.#concernsAll(error);
     if (!concernsAll && error instanceof ServerError && (await this.#isolate(batch, error))) return;
@@ -160,7 +160,7 @@ export class ClaimBatcher {
   }
 
   /** @returns false if the error names no step's operation */
-  async #isolate(batch: Pending[], error: ServerError): Promise<boolean> {
+  async #isolate(batch: PendingStep[], error: ServerError): Promise<boolean> {
     const { serverCode, op, path, cause } = error;
     let index = error.index ?? Number.POSITIVE_INFINITY;
     for (const [at, { step, reject }] of batch.entries()) {
@@ -194,19 +194,19 @@ export class ClaimBatcher {
   }
 
   /** Rethrows a transient error, so that the batch is sent again after a backoff. */
-  #retryIfTransient(batch: Pending[], error: unknown): void {
+  #retryIfTransient(batch: PendingStep[], error: unknown): void {
     if (!isTransientError(error)) return;
     this.#retry(batch);
     throw error;
   }
 
-  #retry(...batches: Pending[][]): void {
+  #retry(...batches: PendingStep[][]): void {
     this.#retries.unshift(...batches.filter(({ length }) => length > 0));
   }
 }
 
 /** Settles the steps that are no longer wanted, and returns the others. */
-function withoutWithdrawn(steps: readonly Pending[]): Pending[] {
+function withoutWithdrawn(steps: readonly PendingStep[]): PendingStep[] {
   return steps.filter((pending) => {
     const isWanted = !isWithdrawn(pending);
     if (!isWanted) pending.resolve(undefined);
@@ -214,7 +214,7 @@ function withoutWithdrawn(steps: readonly Pending[]): Pending[] {
   });
 }
 
-function isWithdrawn({ step }: Pick<Pending, "step">): boolean {
+function isWithdrawn({ step }: Pick<PendingStep, "step">): boolean {
   return step.isWanted?.() === false;
 }
 

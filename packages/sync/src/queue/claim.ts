@@ -140,9 +140,12 @@ export class EphemeralClaim implements Claim {
     return this.#isCounted;
   }
 
-  /** Whether the marker was deleted. A reused marker may have been deleted long before this claim. */
-  get hasBrokenMarker(): boolean {
-    return this.#marker.isBroken;
+  /**
+   * Whether the marker was deleted, changed by another client or unreadable. That may have happened to a reused marker
+   * long before this claim, so a failed claim is worth a retry with a new marker.
+   */
+  get isMarkerUnusable(): boolean {
+    return this.#marker.isUnusable;
   }
 
   get lease(): Claim["lease"] {
@@ -190,7 +193,7 @@ export class EphemeralClaim implements Claim {
     try {
       await this.#batcher.commit({ writes, isShared: writes.length > ownLength });
     } catch (error) {
-      if (error instanceof ConnectionLossError && this.#marker.isBroken) return { kind: "unknown", cause: error };
+      if (error instanceof ConnectionLossError && this.#marker.isUnusable) return { kind: "unknown", cause: error };
       if (error instanceof ServerError && error.path === this.#marker.path) return { kind: "lost", cause: error };
       return completionOf(error, [path, this.#path]);
     }
@@ -203,8 +206,8 @@ export class EphemeralClaim implements Claim {
     try {
       const isHeld = this.#czxid !== undefined;
       if (isHeld && (await this.#tryRelease())) return;
-      // A broken marker cannot prove that the claim was not created.
-      if (isHeld || this.#marker.isBroken) await this.#deleteIfOwn();
+      // An unusable marker cannot prove that the claim was not created.
+      if (isHeld || this.#marker.isUnusable) await this.#deleteIfOwn();
     } catch (error) {
       if (isPermanentError(error)) logFailedCleanup(this.#logger, `failed to delete ${this.#path}`, error);
       throw error;

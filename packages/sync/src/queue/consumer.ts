@@ -131,8 +131,8 @@ export class Consumer<Value> {
     const isWanted = (): boolean => !signal.aborted && view.isUnclaimed(read.item.name);
     try {
       if (await claim.acquire(isRefunded ? "refunded" : "counted", isWanted)) return claim;
-      // A withdrawn claim removes its unused marker, which then looks broken too.
-      return claim.hasBrokenMarker && isWanted() ? await this.#claim(read, signal, isRefunded) : undefined;
+      // A withdrawn claim removes its unused marker, which also makes the marker unusable.
+      return claim.isMarkerUnusable && isWanted() ? await this.#claim(read, signal, isRefunded) : undefined;
     } catch (error) {
       if (isRefunded && error instanceof NoAuthError) return await this.#claim(read, signal, false);
       if (!isQuotaExceeded(error)) throw error;

@@ -70,7 +70,7 @@ export class Marker {
   readonly session: Session;
   readonly path: string;
   readonly #layout: Layout;
-  #state: "new" | "open" | "broken" = "new";
+  #state: "new" | "open" | "unusable" = "new";
   /** Whether the znode was created, or may have been. */
   #mayExist = false;
   #version = 0;
@@ -93,8 +93,8 @@ export class Marker {
   }
 
   /** Whether the znode was deleted, changed by another client or unreadable, so that its version is unknown. */
-  get isBroken(): boolean {
-    return this.#state === "broken";
+  get isUnusable(): boolean {
+    return this.#state === "unusable";
   }
 
   /**
@@ -142,7 +142,7 @@ export class Marker {
         committed = { zxid: statAt(results, -1).mzxid, results };
       } catch (error) {
         if (error instanceof ServerError && error.path === this.path && !isTransientError(error))
-          this.#state = "broken";
+          this.#state = "unusable";
         if (!(error instanceof ConnectionLossError)) throw error;
         if (error.outcome === "not-applied") continue;
         committed = await this.#recover(error, tag);
@@ -157,7 +157,7 @@ export class Marker {
 
   /** Never rejects: `deleteOwnNode()` logs its error. */
   async remove(): Promise<void> {
-    this.#state = "broken";
+    this.#state = "unusable";
     if (this.#mayExist) await inBackground(() => deleteOwnNode(this.session, this.path)).catch(() => {});
   }
 
@@ -168,7 +168,7 @@ export class Marker {
       const znode = await determineOutcome(session, lost, () => quorumRead(session, path, {}, () => session.get(path)));
       return isStoredIn(znode, tag) ? { zxid: znode.stat.mzxid, results: undefined } : undefined;
     } catch (error) {
-      this.#state = "broken";
+      this.#state = "unusable";
       throw error;
     }
   }
@@ -205,7 +205,7 @@ export class MarkerPool {
   }
 
   acquire(session: Session): Marker {
-    if (this.#current?.session === session && !this.#current.isBroken) timers.clearTimeout(this.#timer);
+    if (this.#current?.session === session && !this.#current.isUnusable) timers.clearTimeout(this.#timer);
     else this.#current = new Marker(session, this.#layout, this.#prefix);
     this.#timer = undefined;
     this.#users.set(this.#current, (this.#users.get(this.#current) ?? 0) + 1);
@@ -216,7 +216,7 @@ export class MarkerPool {
     const users = (this.#users.get(marker) ?? 0) - 1;
     if (users > 0) return void this.#users.set(marker, users);
     this.#users.delete(marker);
-    if (marker !== this.#current || marker.isNew || marker.isBroken || marker.session.signal.aborted)
+    if (marker !== this.#current || marker.isNew || marker.isUnusable || marker.session.signal.aborted)
       return void marker.remove();
     this.#timer = timers.setTimeout(() => void marker.remove(), lingerMs);
     this.#timer.unref();

@@ -60,7 +60,7 @@ export interface PutRequest {
   isSent: boolean;
 }
 
-interface Pending {
+interface PendingPut {
   /** `unchecked`: it has a key, which is checked if the queue is full. Otherwise its transaction checks the key. */
   state: "encoding" | "unchecked" | "ready";
   settle(result: boolean | Error): void;
@@ -85,7 +85,7 @@ export class Producer {
   readonly #parts: ProducerParts;
   readonly #markers: MarkerPool;
   /** In the order of the calls. */
-  readonly #pending = new Map<PutRequest, Pending>();
+  readonly #pending = new Map<PutRequest, PendingPut>();
   readonly #keys: KeyChecker;
   readonly #limit = new BatchLimit();
   readonly #encoded = new Notifier();
@@ -118,7 +118,7 @@ export class Producer {
         this.#withdraw([request], false);
       });
       recordCaller(request);
-      const pending: Pending = {
+      const pending: PendingPut = {
         state: "encoding",
         settle: (result) => {
           unsubscribe();

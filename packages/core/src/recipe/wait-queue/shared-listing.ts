@@ -14,7 +14,7 @@ interface ListingCall {
 }
 
 /** The calls whose requests have not been sent yet, by session and directory. */
-const unsentOf = sessionLocal((): { batch?: Map<string, ListingCall[]> | undefined } => ({}));
+const pendingListingsOf = sessionLocal((): { batch?: Map<string, ListingCall[]> | undefined } => ({}));
 
 /**
  * Lists a directory once for all calls in the same tick, and batches the listings of different directories. The
@@ -24,7 +24,7 @@ const unsentOf = sessionLocal((): { batch?: Map<string, ListingCall[]> | undefin
  * @param onSent called immediately after the requests are queued
  */
 export function shareListing(session: Session, directory: string, onSent?: () => void): Promise<Listing> {
-  const batch = (unsentOf(session).batch ??= new Map<string, ListingCall[]>());
+  const batch = (pendingListingsOf(session).batch ??= new Map<string, ListingCall[]>());
   if (batch.size === 0) soon(() => sendListings(session, batch));
   const calls = batch.get(directory) ?? [];
   batch.set(directory, calls);
@@ -47,7 +47,7 @@ export function emptyListing(): Listing {
 }
 
 function sendListings(session: Session, batch: ReadonlyMap<string, readonly ListingCall[]>): void {
-  unsentOf(session).batch = undefined;
+  pendingListingsOf(session).batch = undefined;
   const operations = batched(session);
   const send = (): void =>
     batch.forEach((calls, directory) =>
