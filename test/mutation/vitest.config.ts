@@ -12,8 +12,9 @@ export default defineConfig({
   },
   test: {
     include: [
-      "packages/core/test/{recipe,session}/**/*.test.ts",
+      "packages/core/test/{cache,recipe,session}/**/*.test.ts",
       "packages/core/test/{async/timer-queue,time/session-deadline}.test.ts",
+      "packages/lock/test/run-timeout.test.ts",
     ],
     setupFiles: ["test/support/quiet-logger.ts"],
     isolate: false,
