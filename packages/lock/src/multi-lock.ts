@@ -4,8 +4,7 @@ import {
   callOptionNames,
   checkOptions,
   describeValue,
-  onAbort,
-  onceAborted,
+  linkSignals,
   validatePath,
 } from "@quorate/core/internal";
 import {
@@ -90,7 +89,7 @@ export class MultiLock extends Lock<CallOptions, MultiLease> {
     assertContendersFit(session, this.#queues);
     const held: NodeLease[] = [];
     const controller = new AbortController();
-    const offs = [onAbort(signal, () => controller.abort(signal?.reason))];
+    const offs = [linkSignals(controller, signal)];
     const isLost = (): boolean => controller.signal.aborted && held.some((lease) => lease.signal.aborted);
     try {
       signal?.throwIfAborted();
@@ -98,7 +97,7 @@ export class MultiLock extends Lock<CallOptions, MultiLease> {
         const lease = isLost() ? undefined : await attempt(session, { signal: controller.signal, waits });
         if (lease === undefined) return await releaseAll(held);
         held.push(lease);
-        offs.push(onceAborted(lease.signal, () => controller.abort(lease.signal.reason)));
+        offs.push(linkSignals(controller, lease.signal));
       }
       if (isLost()) return await releaseAll(held);
     } catch (error) {

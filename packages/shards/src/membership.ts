@@ -4,10 +4,10 @@ import {
   DeletionWatch,
   enqueue,
   type ListedContenderNode,
+  linkSignals,
   NodeLease,
   Notifier,
   onAbort,
-  onceAborted,
   pause,
   pollWhileWaiting,
   untilAborted,
@@ -84,12 +84,10 @@ class Membership {
   }
 
   async run(signal: AbortSignal | undefined): Promise<MembershipEnd | undefined> {
-    const unsubscribers = [signal, this.#lease.signal].map((ending) =>
-      onceAborted(ending, () => this.#leaving.abort()),
-    );
+    const unlink = linkSignals(this.#leaving, signal, this.#lease.signal);
     // Planning continues while this member leaves, because only the first member in the wait queue plans.
     const gone = new AbortController();
-    onceAborted(this.#lease.signal, () => gone.abort());
+    linkSignals(gone, this.#lease.signal);
     const tasks = [
       ...[this.#watchPlan(this.#leaving.signal), this.#announceStable(this.#leaving.signal)].map((task) =>
         task.catch((error: unknown) => this.#leaving.signal.aborted || this.#fail(error)),
@@ -104,7 +102,7 @@ class Membership {
     await this.#leave();
     gone.abort();
     await Promise.all(tasks);
-    for (const stop of unsubscribers) stop();
+    unlink();
     await this.#lease[Symbol.asyncDispose]();
     if (this.#failure !== undefined) return { failure: this.#failure };
     return signal?.aborted === true ? {} : undefined;

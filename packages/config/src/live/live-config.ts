@@ -7,8 +7,8 @@ import {
   type Invalid,
   LatestValue,
   type LoadedCodec,
+  linkSignals,
   nextImmediate,
-  onceAborted,
   onStaleChange,
   stoppable,
   timers,
@@ -150,7 +150,7 @@ export class LiveConfig<Value, From extends Origin & { readonly version?: number
   async caughtUp(isCached: () => boolean, { signal, timeoutMs }: CallOptions): Promise<void> {
     const stop = new AbortController();
     const timer = timeoutMs === undefined ? undefined : timers.setTimeout(() => stop.abort(), clampDelay(timeoutMs));
-    const removeListener = onceAborted(signal, () => stop.abort());
+    const removeListener = linkSignals(stop, signal);
     try {
       await Promise.race([this.#published(isCached), this.#disconnected(stop.signal)]);
     } finally {

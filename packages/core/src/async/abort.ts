@@ -37,6 +37,18 @@ export function onceAborted(signal: AbortSignal | undefined, listener: () => voi
   return onAbort(signal, listener);
 }
 
+/**
+ * Aborts the controller with the reason of the first signal that aborts, or has aborted.
+ *
+ * @returns a function that removes the listeners, which would otherwise stay on a long-lived signal
+ */
+export function linkSignals(controller: AbortController, ...signals: readonly (AbortSignal | undefined)[]): () => void {
+  const removers = signals.map((signal) => onceAborted(signal, () => controller.abort(signal?.reason)));
+  return () => {
+    for (const remove of removers) remove();
+  };
+}
+
 function groupOf(signal: AbortSignal): ListenerGroup {
   const existing = groups.get(signal);
   if (existing !== undefined) return existing;

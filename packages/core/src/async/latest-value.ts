@@ -1,4 +1,4 @@
-import { onAbort } from "./abort.ts";
+import { linkSignals, onAbort } from "./abort.ts";
 
 /**
  * A value that any number of iterators can observe. Nothing is queued: a slow iterator skips intermediate values and
@@ -88,10 +88,6 @@ export function stoppable<T>(
   const generator = generate(controller.signal, (reason) => controller.abort(reason));
   // Subscribes on the first next(), so that an iterator that is never started leaves no listener on the signal.
   let unsubscribe: (() => void) | undefined;
-  const subscribe = (): (() => void) => {
-    if (signal?.aborted === true) controller.abort(signal.reason);
-    return onAbort(signal, () => controller.abort(signal?.reason));
-  };
   const end = async (): Promise<IteratorResult<T, void>> => {
     unsubscribe?.();
     // Even for an aborted signal, abort() creates a DOMException, which is slow.
@@ -101,7 +97,7 @@ export function stoppable<T>(
   };
   const iterator: AsyncIterableIterator<T, void, undefined> = {
     next: async () => {
-      unsubscribe ??= subscribe();
+      unsubscribe ??= linkSignals(controller, signal);
       try {
         const result = controller.signal.aborted ? undefined : await generator.next();
         if (result?.done === false && !controller.signal.aborted) return result;

@@ -6,7 +6,7 @@
 
 import { defineCallOptions, type OptionNames } from "../arguments/arguments.ts";
 import { checkNumber } from "../arguments/ranges.ts";
-import { onAbort, onceAborted, pause } from "../async/abort.ts";
+import { linkSignals, onAbort, onceAborted, pause } from "../async/abort.ts";
 import { aborted, checkCallOptions } from "../async/deadline.ts";
 import { stoppable } from "../async/latest-value.ts";
 import type { Logger } from "../diagnostics/logger.ts";
@@ -113,7 +113,7 @@ export class Drain {
   async run<T>(name: string, signal: AbortSignal | undefined, loop: (signal: AbortSignal) => Promise<T>): Promise<T> {
     if (this.signal.aborted) await yieldToEventLoop();
     const stop = new AbortController();
-    const remove = onceAborted(signal, () => stop.abort(signal?.reason));
+    const remove = linkSignals(stop, signal);
     const leave = this.#addLoop(name, (reason) => stop.abort(reason));
     try {
       return await loop(stop.signal);

@@ -1,5 +1,5 @@
 import { checkNumber } from "../arguments/ranges.ts";
-import { onceAborted } from "../async/abort.ts";
+import { linkSignals } from "../async/abort.ts";
 import type { ErrorContext } from "../async/deadline.ts";
 import { TimeoutError } from "../errors/client-errors.ts";
 import { timers } from "../time/timers.ts";
@@ -51,7 +51,7 @@ export class RunTimeout {
       resolve();
     };
     const timer = timers.setTimeout(this.#expire, timeoutMs);
-    const unsubscribe = onceAborted(leaseSignal, () => this.#controller.abort(leaseSignal?.reason));
+    const unsubscribe = linkSignals(this.#controller, leaseSignal);
     this.unref = () => void timer.unref();
     this.stop = () => {
       timers.clearTimeout(timer);

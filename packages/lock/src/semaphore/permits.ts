@@ -1,5 +1,5 @@
 import { type Client, type Created, NoNodeError, type Session, type Watch } from "@quorate/core";
-import { confirmSession, joinPath, LatestValue, nodeName, onAbort, unlessAborted } from "@quorate/core/internal";
+import { confirmSession, joinPath, LatestValue, linkSignals, nodeName, unlessAborted } from "@quorate/core/internal";
 import { deleteOwnNode, retryInSession, sortContenders } from "@quorate/core/recipe";
 import { readLimit, type SharedLimit } from "./limit.ts";
 
@@ -56,7 +56,7 @@ export class Permits {
     const changes = new LatestValue(0);
     const failures: unknown[] = [];
     const notify = (): void => changes.set(changes.value + 1);
-    const offs = signals.map((signal) => onAbort(signal, () => end.abort()));
+    const unlink = linkSignals(end, ...signals);
     for (const watch of this.#watches(end.signal)) {
       eachEvent(watch, notify).catch((error: unknown) => {
         failures.push(error);
@@ -71,7 +71,7 @@ export class Permits {
       }
       for (const signal of signals) signal?.throwIfAborted();
     } finally {
-      for (const off of offs) off();
+      unlink();
       end.abort();
     }
   }

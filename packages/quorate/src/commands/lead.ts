@@ -1,4 +1,5 @@
 import { type Client, TimeoutError } from "@quorate/core";
+import { linkSignals } from "@quorate/core/internal";
 import type { Command } from "commander";
 import { addLeaseOptions, asNotRun, type LeaseOptions, leaseDetails, runUnderLease } from "../cli/child.ts";
 import { serverCommand, setAction } from "../cli/command.ts";
@@ -72,9 +73,7 @@ async function oneTerm(
   const latch = new LeaderLatch(client, path, options.id === undefined ? {} : { id: options.id });
   // A timeout or a signal only ends the wait. The term lasts until the command exits.
   const waiting = new AbortController();
-  const onInterrupt = (): void => waiting.abort(run.signal.reason);
-  run.signal.addEventListener("abort", onInterrupt, { once: true });
-  if (run.signal.aborted) onInterrupt();
+  const unlink = linkSignals(waiting, run.signal);
   const onLate = (): void =>
     waiting.abort(new TimeoutError(`timed out waiting for leadership of ${path}`, { op: "lead", path }));
   const timer = options.timeout === undefined ? undefined : setTimeout(onLate, options.timeout);
@@ -82,7 +81,7 @@ async function oneTerm(
   try {
     const { value: term } = await run.out.progress(`waiting to lead ${path}`, terms.next());
     clearTimeout(timer);
-    run.signal.removeEventListener("abort", onInterrupt);
+    unlink();
     if (term === undefined) {
       waiting.signal.throwIfAborted();
       // The client was closed, for example because the server rejected its credentials.
@@ -92,7 +91,7 @@ async function oneTerm(
     return await runUnderLease(run, term, path, argv, options.killAfter);
   } finally {
     clearTimeout(timer);
-    run.signal.removeEventListener("abort", onInterrupt);
+    unlink();
     await run.out.progress(`resigning from ${path}`, Promise.resolve(terms.return?.()));
   }
 }

@@ -1,5 +1,5 @@
 import { ClosedError } from "@quorate/core";
-import { checkCallOptions, onceAborted } from "@quorate/core/internal";
+import { checkCallOptions, linkSignals } from "@quorate/core/internal";
 import type { CallOptions, ErrorContext } from "@quorate/core/recipe";
 
 /** The calls in flight that open a registration or a view. Their results must not outlive the registry's `close()`. */
@@ -27,7 +27,7 @@ export class OpeningCalls {
       stop.abort(closed);
       return call.catch(() => {});
     };
-    const removeListener = onceAborted(signal, () => stop.abort(signal?.reason));
+    const removeListener = linkSignals(stop, signal);
     const call = open({ signal: stop.signal, timeoutMs }).then(
       async (result) => {
         if (closed === undefined) return result;

@@ -7,9 +7,9 @@ import {
   defineOptions,
   drainOf,
   type HealthCheck,
+  linkSignals,
   type NodeState,
   type OptionNames,
-  onAbort,
   replacedNode,
 } from "@quorate/core/internal";
 import { type CallOptions, EphemeralNode, withDeadline } from "@quorate/core/recipe";
@@ -195,8 +195,7 @@ export class DubboRegistration implements AsyncDisposable {
     const entry = providerEntry(changed, directory, instance.registrationTimeUTC, "update");
     if (entry.instance.path === instance.path) return;
     const stop = new AbortController();
-    const removers = [signal, closing].map((each) => onAbort(each, () => stop.abort()));
-    if (signal?.aborted) stop.abort();
+    const unlink = linkSignals(stop, signal, closing);
     const old = this.#node;
     try {
       const beforeCreate = () => this.#refreshAddress(entry);
@@ -204,7 +203,7 @@ export class DubboRegistration implements AsyncDisposable {
     } catch (error) {
       throw closing.aborted ? closing.reason : error;
     } finally {
-      for (const remove of removers) remove();
+      unlink();
     }
     this.#entry = entry;
     const closed = old.close();

@@ -1,5 +1,5 @@
 import type { Client, Lease, Session, Stat, Transaction, Watch } from "@quorate/core";
-import { catchNoAuth, elapsedSince, onAbort, timers, unlessAborted } from "@quorate/core/internal";
+import { catchNoAuth, elapsedSince, linkSignals, timers, unlessAborted } from "@quorate/core/internal";
 import { acquireLease, retryInSession } from "@quorate/core/recipe";
 import type { Layout } from "./layout.ts";
 import type { Marker } from "./marker.ts";
@@ -89,7 +89,7 @@ export class Capacity {
     signal.throwIfAborted();
     session.signal.throwIfAborted();
     const end = new AbortController();
-    const unsubscribers = [signal, session.signal].map((ending) => onAbort(ending, () => end.abort()));
+    const unlink = linkSignals(end, signal, session.signal);
     let watch: Watch | undefined;
     try {
       if (!(await this.#enqueue(session, wanted, signal))) return;
@@ -104,7 +104,7 @@ export class Capacity {
       signal.throwIfAborted();
       session.signal.throwIfAborted();
     } finally {
-      for (const off of unsubscribers) off();
+      unlink();
       await watch?.close();
     }
   }

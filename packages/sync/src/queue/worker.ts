@@ -3,7 +3,7 @@ import {
   backoffMs,
   describeError,
   drainOf,
-  onceAborted,
+  linkSignals,
   pause,
   RunningJob,
   settledSignal,
@@ -51,7 +51,7 @@ export class Worker<Value> {
   /** @throws ClosedError or the first permanent error, after the items in flight have ended */
   async run(signal: AbortSignal | undefined): Promise<void> {
     if (signal?.aborted === true) return;
-    const unsubscribe = onceAborted(signal, () => this.#stop.abort());
+    const unsubscribe = linkSignals(this.#stop, signal);
     const leave = this.#parts.view.enter();
     try {
       await Promise.all(Array.from({ length: this.#settings.concurrency }, () => this.#runSlot()));

@@ -1,3 +1,4 @@
+import { linkSignals } from "../../async/abort.ts";
 import { type Session } from "../../session/session.ts";
 import { FencedTransaction } from "./fenced-transaction.ts";
 import type { Lease, LeaseTransaction } from "./lease.ts";
@@ -13,6 +14,7 @@ export class CompositeLease implements Lease {
   readonly #session: Session;
   readonly #parts: readonly NodeLease[];
   readonly #controller = new AbortController();
+  readonly #unlink: () => void;
   #released: Promise<void> | undefined;
 
   /** @param parts at least one */
@@ -20,10 +22,7 @@ export class CompositeLease implements Lease {
     this.#session = session;
     this.#parts = parts;
     this.fencingToken = parts.reduce((most, { fencingToken }) => (fencingToken > most ? fencingToken : most), 0n);
-    for (const { signal } of parts) {
-      if (signal.aborted) this.#controller.abort(signal.reason);
-      else signal.addEventListener("abort", this.#lose);
-    }
+    this.#unlink = linkSignals(this.#controller, ...parts.map(({ signal }) => signal));
   }
 
   get signal(): AbortSignal {
@@ -56,13 +55,9 @@ export class CompositeLease implements Lease {
 
   /** Releases all parts even if one fails, and then throws the first error. */
   async #release(): Promise<void> {
-    for (const { signal } of this.#parts) signal.removeEventListener("abort", this.#lose);
+    this.#unlink();
     const results = await Promise.allSettled(this.#parts.toReversed().map((part) => part.release()));
     const failed = results.find(({ status }) => status === "rejected");
     if (failed?.status === "rejected") throw failed.reason;
   }
-
-  readonly #lose = (event: Event): void => {
-    this.#controller.abort((event.target as AbortSignal).reason);
-  };
 }
