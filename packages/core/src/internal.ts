@@ -68,6 +68,7 @@ export {
 export { type AbsenceReason, type KeepMode, keepOptions, type NodeState } from "./recipe/keep-alive/options.ts";
 export { type SuspendedPolicy, suspendedPolicy } from "./recipe/lease/lease.ts";
 export { LeaseLoss } from "./recipe/lease/lease-loss.ts";
+export { BorrowedLease, LeaseView } from "./recipe/lease/lease-view.ts";
 export { NodeLease, type NodeLeaseOptions } from "./recipe/lease/node-lease.ts";
 export {
   acquireWithin,
@@ -75,6 +76,7 @@ export {
   hasTimedOut,
   inheritRunTimeout,
   runWithTimeout,
+  timedViewOf,
   untilGraceEnds,
   viewWithin,
 } from "./recipe/lease/timed-run.ts";

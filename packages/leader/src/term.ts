@@ -1,5 +1,5 @@
-import { type Data, type Lease, LeaseLostError, type LeaseTransaction } from "@quorate/core";
-import { bytesOf, LeaseLoss } from "@quorate/core/internal";
+import { type Data, type Lease, LeaseLostError } from "@quorate/core";
+import { bytesOf, LeaseLoss, LeaseView } from "@quorate/core/internal";
 import { type CallOptions, type NodeLease } from "@quorate/core/recipe";
 
 /**
@@ -21,7 +21,7 @@ export interface Term extends Lease {
   resign(): Promise<void>;
 }
 
-export class LatchTerm implements Term {
+export class LatchTerm extends LeaseView implements Term {
   readonly ended: Promise<void>;
   readonly #lease: NodeLease;
   readonly #directory: string;
@@ -30,6 +30,7 @@ export class LatchTerm implements Term {
   #resigned: LeaseLostError | undefined;
 
   constructor(lease: NodeLease, directory: string) {
+    super(lease);
     this.#lease = lease;
     this.#directory = directory;
     this.ended = new Promise((resolve) => {
@@ -38,16 +39,8 @@ export class LatchTerm implements Term {
     lease.onceLost((error) => this.#abort(error));
   }
 
-  get fencingToken(): bigint {
-    return this.#lease.fencingToken;
-  }
-
-  get signal(): AbortSignal {
+  override get signal(): AbortSignal {
     return this.#loss.signal;
-  }
-
-  get validUntil(): number {
-    return this.#lease.validUntil;
   }
 
   /** Checks the clock, like `assertHeld()`. */
@@ -61,24 +54,15 @@ export class LatchTerm implements Term {
     return this.#loss.error !== undefined || (heldError !== undefined && heldError.reason !== "released");
   }
 
-  assertHeld(): void {
+  override assertHeld(): void {
     if (this.#resigned !== undefined) throw this.#resigned;
-    this.#lease.assertHeld();
-  }
-
-  transaction(): LeaseTransaction {
-    return this.#lease.transaction();
+    super.assertHeld();
   }
 
   async proclaim(data: Data, options?: CallOptions): Promise<void> {
     const bytes = bytesOf(data, { op: "proclaim", path: this.#directory });
     const proclamation = encodeProclamation(this.fencingToken, bytes);
     await this.transaction().set(this.#directory, proclamation).commit(options);
-  }
-
-  release(): Promise<void> {
-    this.#end();
-    return this.#lease.release();
   }
 
   resign(): Promise<void> {
@@ -94,10 +78,8 @@ export class LatchTerm implements Term {
     this.#abort(this.#releasedError("is ending: the latch is stopping", cause));
   }
 
-  /** Like `release()`, but logs a failure instead of throwing it. */
-  async [Symbol.asyncDispose](): Promise<void> {
+  protected override beforeRelease(): void {
     this.#end();
-    await this.#lease[Symbol.asyncDispose]();
   }
 
   #heldError(): LeaseLostError | undefined {

@@ -1,5 +1,6 @@
 import { type Client, type Lease, NoNodeError, QuorateError, type Session, type SuspendedPolicy } from "@quorate/core";
 import {
+  acquireWithin,
   checkOptions,
   checkSequence,
   confirmSession,
@@ -12,6 +13,7 @@ import {
   type OptionNames,
   onAbort,
   sharePosition,
+  timedViewOf,
   znodeExists,
 } from "@quorate/core/internal";
 import {
@@ -288,7 +290,7 @@ export class WriteLock extends ModeLock<WriteLease> {
       await lease.release();
       return reader;
     };
-    return Object.assign(lease, { downgrade });
+    return Object.assign(lease, { downgrade: () => acquireWithin(timedViewOf(lease), downgrade) });
   }
 }
 

@@ -1,11 +1,11 @@
 import { AbortedError, type Client, type Lease, type Session } from "@quorate/core";
 import {
   type BackoffOptions,
+  BorrowedLease,
   backoffMs,
   joinPath,
   logLateError,
   type NodeLease,
-  onceAborted,
   pause,
   type SuspendedPolicy,
   timers,
@@ -171,30 +171,16 @@ async function runWithRestarts(
   }
 }
 
-export class HeldShard implements Shard {
+export class HeldShard extends BorrowedLease implements Shard {
   readonly id: number;
   readonly #lease: NodeLease;
-  readonly #controller = new AbortController();
-  readonly #unsubscribers: readonly (() => void)[];
+  readonly #unfollow: () => void;
 
   constructor(id: number, lease: NodeLease, endings: readonly AbortSignal[]) {
+    super(lease);
     this.id = id;
     this.#lease = lease;
-    const forwardAbort = (signal: AbortSignal): (() => void) =>
-      onceAborted(signal, () => this.#controller.abort(signal.reason));
-    this.#unsubscribers = endings.map(forwardAbort);
-  }
-
-  get fencingToken(): bigint {
-    return this.#lease.fencingToken;
-  }
-
-  get signal(): AbortSignal {
-    return this.#controller.signal;
-  }
-
-  get validUntil(): number {
-    return this.#lease.validUntil;
+    this.#unfollow = this.follow(...endings);
   }
 
   /** Checks the lease deadline against the clock, without waiting for a timer. */
@@ -212,16 +198,8 @@ export class HeldShard implements Shard {
     return new HeldShard(this.id, this.#lease, [this.signal, ending]);
   }
 
-  assertHeld(): void {
-    this.#lease.assertHeld();
-  }
-
-  transaction(): ReturnType<Lease["transaction"]> {
-    return this.#lease.transaction();
-  }
-
   close(): void {
-    for (const unsubscribe of this.#unsubscribers) unsubscribe();
+    this.#unfollow();
   }
 }
 

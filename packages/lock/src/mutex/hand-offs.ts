@@ -1,11 +1,10 @@
-import { type Client, type Lease, type LeaseTransaction, type Session } from "@quorate/core";
+import { type Client, type Lease, type Session } from "@quorate/core";
 import {
   checkInteger,
   hasUnknownOutcome,
   LinkedQueue,
   onAbort,
   onBehalfOf,
-  onceAborted,
   recordCaller,
   timers,
 } from "@quorate/core/internal";
@@ -201,7 +200,6 @@ function isHeld({ isEnded, lease }: HeldZnode): boolean {
 /** One task's lease on the shared znode. */
 class TaskLease extends LeaseHandle {
   readonly #held: HeldZnode;
-  readonly #controller = new AbortController();
   #token: bigint | undefined;
   /** The number of transactions that are in flight or have an unknown outcome. */
   #unknownOutcomes = 0;
@@ -213,13 +211,12 @@ class TaskLease extends LeaseHandle {
    */
   constructor(held: HeldZnode, onRelease: (areOutcomesKnown: boolean) => boolean) {
     super(held.lease, () => {
-      offAbort();
+      unfollow();
       this.#token ??= held.tokens.last;
       return onRelease(this.#unknownOutcomes === 0);
     });
     this.#held = held;
-    const { signal } = held.lease;
-    const offAbort = onceAborted(signal, () => this.#controller.abort(signal.reason));
+    const unfollow = this.follow(held.lease.signal);
   }
 
   /** Takes a token on first access, so that an unread token remains available to the next task. */
@@ -228,25 +225,16 @@ class TaskLease extends LeaseHandle {
     return this.#token;
   }
 
-  override get signal(): AbortSignal {
-    return this.#controller.signal;
-  }
-
-  override transaction(): LeaseTransaction {
-    const transaction = super.transaction();
-    const commit = transaction.commit.bind(transaction);
-    const countingCommit: LeaseTransaction["commit"] = async (options) => {
-      this.assertHeld();
-      this.#unknownOutcomes++;
-      try {
-        const results = await commit(options);
-        this.#unknownOutcomes--;
-        return results;
-      } catch (error) {
-        if (!hasUnknownOutcome(error)) this.#unknownOutcomes--;
-        throw error;
-      }
-    };
-    return Object.assign(transaction, { commit: countingCommit });
+  protected override async guardCommit<T>(commit: () => Promise<T>): Promise<T> {
+    this.assertHeld();
+    this.#unknownOutcomes++;
+    try {
+      const results = await commit();
+      this.#unknownOutcomes--;
+      return results;
+    } catch (error) {
+      if (!hasUnknownOutcome(error)) this.#unknownOutcomes--;
+      throw error;
+    }
   }
 }

@@ -1,48 +1,35 @@
-import { type Lease, LeaseLostError, type LeaseTransaction } from "@quorate/core";
-import { timers } from "@quorate/core/internal";
+import { type Lease, LeaseLostError } from "@quorate/core";
+import { LeaseView, timers } from "@quorate/core/internal";
 
 /** One of several handles on a shared lease. Each handle is released separately. */
-export class LeaseHandle implements Lease {
-  readonly #lease: Lease;
+export class LeaseHandle extends LeaseView {
   readonly #onRelease: () => boolean;
   #released: Promise<void> | undefined;
   #releasedAt = Number.POSITIVE_INFINITY;
 
   /** @param onRelease called once; returns whether to release the shared lease too */
   constructor(lease: Lease, onRelease: () => boolean) {
-    this.#lease = lease;
+    super(lease);
     this.#onRelease = onRelease;
   }
 
-  get fencingToken(): bigint {
-    return this.#lease.fencingToken;
+  override get validUntil(): number {
+    return Math.min(super.validUntil, this.#releasedAt);
   }
 
-  get signal(): AbortSignal {
-    return this.#lease.signal;
-  }
-
-  get validUntil(): number {
-    return Math.min(this.#lease.validUntil, this.#releasedAt);
-  }
-
-  assertHeld(): void {
+  override assertHeld(): void {
     if (this.#released !== undefined && !this.signal.aborted) {
       throw new LeaseLostError("the lock is no longer held: it was released", { reason: "released" });
     }
-    this.#lease.assertHeld();
+    super.assertHeld();
   }
 
-  transaction(): LeaseTransaction {
-    return this.#lease.transaction();
+  override release(): Promise<void> {
+    return this.#end(() => super.release());
   }
 
-  release(): Promise<void> {
-    return this.#end(() => this.#lease.release());
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    await this.#end(async () => this.#lease[Symbol.asyncDispose]()).catch(() => {});
+  override async [Symbol.asyncDispose](): Promise<void> {
+    await this.#end(() => super[Symbol.asyncDispose]()).catch(() => {});
   }
 
   #end(releaseShared: () => Promise<void>): Promise<void> {

@@ -11,7 +11,8 @@ import type { Logger } from "../../diagnostics/logger.ts";
 import { LeaseLostError } from "../../errors/client-errors.ts";
 import type { Session } from "../../session/session.ts";
 import { RunTimeout, settledSignal } from "../run-timeout.ts";
-import type { Lease, LeaseTransaction } from "./lease.ts";
+import type { Lease } from "./lease.ts";
+import { LeaseView } from "./lease-view.ts";
 
 interface TimedRunOptions {
   readonly runTimeoutMs: number;
@@ -73,17 +74,18 @@ export async function runWithTimeout<Held extends Lease, T>(
  * @returns `nested` itself if `outer` has no timeout
  */
 export function inheritRunTimeout<Held extends Lease>(outer: Lease | undefined, nested: Held): Held {
-  return outer instanceof TimedLease ? (outer.adopt(nested) as Held) : nested;
+  return timeoutsOf(outer).reduceRight<Lease>((lease, { run }) => new TimedLease(lease, run, "nested"), nested) as Held;
 }
 
 /** Returns a view of `lease` that ends with the timeout of `outer`. Unlike a nested lease, it needs no release. */
 export function viewWithin(outer: Lease, lease: Lease): Lease {
-  return outer instanceof TimedLease ? outer.view(lease) : lease;
+  const [timed] = timeoutsOf(outer);
+  return timed === undefined ? lease : new TimedLease(lease, timed.run, { aliasOf: timed.view });
 }
 
 /** Undoes `inheritRunTimeout()` for a lease that its holder releases directly. */
 export function detachRunTimeout(lease: Lease): void {
-  if (lease instanceof TimedLease) lease.detach(true);
+  for (const { view } of timeoutsOf(lease)) view.detach();
 }
 
 /**
@@ -95,24 +97,43 @@ export function acquireWithin<Held extends Lease | undefined>(
   outer: Lease | undefined,
   acquire: () => Promise<Held>,
 ): Promise<Held> {
-  return outer instanceof TimedLease ? outer.acquireNested(acquire) : acquire();
+  if (timeoutsOf(outer).length === 0) return acquire();
+  const expired = timeoutsOf(outer).find(({ run }) => run.hasExpired());
+  if (expired !== undefined) return Promise.reject(expired.run.lostError());
+  return acquire().then((nested) => nested && inheritRunTimeout(outer, nested));
 }
 
 /** Settles as the callback does, or rejects when the grace period of a timeout that `lease` has inherited ends. */
 export function untilGraceEnds<T>(lease: Lease, running: Promise<T> | T): Promise<T> | T {
-  return lease instanceof TimedLease ? lease.untilGraceEnds(running) : running;
+  for (const { run } of timeoutsOf(lease)) running = run.unlessAbandoned(running);
+  return running;
 }
 
-/** Whether the `runTimeoutMs` under which a granted lease is used has passed. Its owner must not enter it again. */
-export function hasTimedOut(lease: Lease): boolean {
-  return timedViews.get(lease)?.hasTimedOut ?? false;
+/** The view through which a callback uses a granted lease, or that lease itself if it has no timeout. */
+export function timedViewOf(lease: Lease): Lease {
+  const view = timedViews.get(lease);
+  return view === undefined ? lease : timedViewOf(view);
 }
+
+/** Whether a `runTimeoutMs` under which a granted lease is used has passed. Its owner must not enter it again. */
+export function hasTimedOut(lease: Lease): boolean {
+  return timeoutsOf(timedViewOf(lease)).some(({ run }) => run.hasExpired());
+}
+
+type Timeouts = readonly { readonly run: TimedRun; readonly view: TimedLease }[];
 
 const timedViews = new WeakMap<Lease, TimedLease>();
+const timeouts = new WeakMap<Lease, Timeouts>();
+const none: Timeouts = [];
+
+/** A lease has one view for each timeout that applies to it. Returns them, starting with the innermost `run()`. */
+function timeoutsOf(lease: Lease | undefined): Timeouts {
+  return (lease && timeouts.get(lease)) ?? none;
+}
 
 /** The state that the leases of one run share. */
 class TimedRun {
-  readonly path: string;
+  readonly #path: string;
   readonly timeout: RunTimeout;
   /** Aborts when no lease is in use after the timeout. */
   readonly idle: AbortController = new AbortController();
@@ -123,7 +144,7 @@ class TimedRun {
   #isInTime = false;
 
   constructor(timeoutMs: number, path: string) {
-    this.path = path;
+    this.#path = path;
     this.timeout = new RunTimeout(timeoutMs, undefined, path);
   }
 
@@ -143,13 +164,26 @@ class TimedRun {
     return !this.#isInTime;
   }
 
-  /** @returns a function to call when the lease is no longer in use */
-  addLease(lease: Lease): () => void {
+  addLease(lease: Lease): void {
     this.#leases.add(lease);
-    return () => {
-      this.#leases.delete(lease);
-      this.#checkIdle();
-    };
+  }
+
+  removeLease(lease: Lease): void {
+    this.#leases.delete(lease);
+    this.#checkIdle();
+  }
+
+  lostError(): LeaseLostError {
+    const details = { reason: "deadline-passed", path: this.#path, cause: this.timeout.error } as const;
+    return new LeaseLostError(`lock ${this.#path} is no longer held: runTimeoutMs has passed`, details);
+  }
+
+  unlessAbandoned<T>(running: Promise<T> | T): Promise<T> {
+    const { signal } = this.abandoned;
+    return new Promise((resolve, reject) => {
+      const unsubscribe = onceAborted(signal, () => reject(signal.reason));
+      Promise.resolve(running).finally(unsubscribe).then(resolve, reject);
+    });
   }
 
   #checkIdle(): void {
@@ -158,116 +192,48 @@ class TimedRun {
 }
 
 /** A view of a lease that counts as lost after the run's timeout, while the lock is still held. */
-class TimedLease implements Lease {
-  readonly #lease: Lease;
+class TimedLease extends LeaseView {
   readonly #run: TimedRun;
-  readonly #controller = new AbortController();
-  readonly #cleanups: (() => void)[] = [];
-  /** Stops counting as in use. Idempotent. */
-  readonly #endUse: () => void = () => {};
+  readonly #cleanups: (() => void)[];
 
-  /** @param role `own` for the callback's lease, `nested` for a further hold, `view` for one that holds nothing */
-  constructor(lease: Lease, run: TimedRun, role: "own" | "nested" | "view" = "nested") {
-    this.#lease = lease;
+  /** @param role `own` for the callback's lease, `nested` for a further hold; an alias shares the hold of another view */
+  constructor(lease: Lease, run: TimedRun, role: "own" | "nested" | { readonly aliasOf: TimedLease }) {
+    super(lease);
     this.#run = run;
-    const follow = (signal: AbortSignal) => onceAborted(signal, () => this.#controller.abort(signal.reason));
-    this.#cleanups.push(follow(lease.signal));
-    const unfollow = follow(run.timeout.signal);
+    timeouts.set(this, [{ run, view: this }, ...timeoutsOf(lease)]);
+    const hold = typeof role === "string" ? this : role.aliasOf;
+    this.#cleanups = [this.follow(lease.signal), () => run.removeLease(hold)];
+    const unfollow = this.follow(run.timeout.signal);
     // The callback's own signal reports the timeout even after an early release.
     if (role === "nested") this.#cleanups.push(unfollow);
-    if (role !== "view") {
+    if (hold === this) {
       timedViews.set(lease, this);
-      this.#endUse = run.addLease(this);
-      this.#cleanups.push(this.#endUse);
+      run.addLease(this);
       this.#cleanups.push(onceAborted(run.abandoned.signal, () => void this[Symbol.asyncDispose]()));
     }
-    // The members that a kind of lock adds, such as `fencingTokens`.
+    // A lock can add members to its leases, such as `fencingTokens`, and so can an application's subclass.
     for (const key of Object.keys(lease)) if (!(key in this)) Reflect.set(this, key, Reflect.get(lease, key));
-    const { downgrade } = lease as { readonly downgrade?: () => Promise<Lease> };
-    if (downgrade !== undefined) Object.assign(this, { downgrade: () => this.#downgrade(downgrade) });
   }
 
-  get fencingToken(): bigint {
-    return this.#lease.fencingToken;
+  override get validUntil(): number {
+    return Math.min(super.validUntil, this.#run.deadline);
   }
 
-  get signal(): AbortSignal {
-    return this.#controller.signal;
-  }
-
-  get validUntil(): number {
-    return Math.min(this.#lease.validUntil, this.#run.deadline);
-  }
-
-  get hasTimedOut(): boolean {
-    return this.#run.hasExpired() || hasTimedOut(this);
-  }
-
-  assertHeld(): void {
-    this.#assertInTime();
-    this.#lease.assertHeld();
-  }
-
-  transaction(): LeaseTransaction {
-    const transaction = this.#lease.transaction();
-    const commit = transaction.commit.bind(transaction);
-    const commitInTime: LeaseTransaction["commit"] = async (options) => {
-      this.#assertInTime();
-      return commit(options);
-    };
-    return Object.assign(transaction, { commit: commitInTime });
-  }
-
-  release(): Promise<void> {
-    this.detach();
-    return this.#lease.release();
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    this.detach();
-    await this.#lease[Symbol.asyncDispose]();
+  override assertHeld(): void {
+    if (this.#run.hasExpired()) throw this.#run.lostError();
+    super.assertHeld();
   }
 
   /** Removes the listeners, and stops counting as in use. */
-  detach(alsoInherited = false): void {
+  detach(): void {
     for (const cleanup of this.#cleanups.splice(0)) cleanup();
-    if (alsoInherited) detachRunTimeout(this.#lease);
   }
 
-  view(lease: Lease): Lease {
-    const view = new TimedLease(lease, this.#run, "view");
-    // Releasing the view releases the lock, so this lease needs no grace period either.
-    view.#cleanups.push(this.#endUse);
-    return view;
+  protected override guardCommit<T>(commit: () => Promise<T>): Promise<T> {
+    return this.#run.hasExpired() ? Promise.reject(this.#run.lostError()) : commit();
   }
 
-  adopt(nested: Lease): Lease {
-    return new TimedLease(inheritRunTimeout(this.#lease, nested), this.#run);
-  }
-
-  async acquireNested<Held extends Lease | undefined>(acquire: () => Promise<Held>): Promise<Held> {
-    this.#assertInTime();
-    const nested = await acquireWithin(this.#lease, acquire);
-    return nested && (new TimedLease(nested, this.#run) as Lease as Held);
-  }
-
-  untilGraceEnds<T>(running: Promise<T> | T): Promise<T> {
-    const { signal } = this.#run.abandoned;
-    return new Promise((resolve, reject) => {
-      const unsubscribe = onceAborted(signal, () => reject(signal.reason));
-      Promise.resolve(untilGraceEnds(this.#lease, running)).finally(unsubscribe).then(resolve, reject);
-    });
-  }
-
-  async #downgrade(downgrade: () => Promise<Lease>): Promise<Lease> {
-    this.#assertInTime();
-    return new TimedLease(await downgrade(), this.#run);
-  }
-
-  #assertInTime(): void {
-    if (!this.#run.hasExpired()) return;
-    const { path, timeout } = this.#run;
-    const details = { reason: "deadline-passed", path, cause: timeout.error } as const;
-    throw new LeaseLostError(`lock ${path} is no longer held: runTimeoutMs has passed`, details);
+  protected override beforeRelease(): void {
+    this.detach();
   }
 }

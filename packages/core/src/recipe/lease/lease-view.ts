@@ -1,0 +1,85 @@
+/**
+ * Leases that are derived from another lease. A view forwards every member, and a subclass states only what differs:
+ *
+ * - an earlier end: override `validUntil` and `assertHeld()`
+ * - a signal of its own: `follow()` each signal that aborts it
+ * - a check before a commit: define `guardCommit()`
+ *
+ * A view allocates nothing for the parts that it does not use.
+ *
+ * @module
+ */
+
+import { linkSignals } from "../../async/abort.ts";
+import type { CallOptions } from "../../async/deadline.ts";
+import type { Lease, LeaseTransaction } from "./lease.ts";
+
+/** A view without `release()`, for a callback whose recipe releases the lease. */
+export class BorrowedLease {
+  readonly #lease: Lease;
+  #controller: AbortController | undefined;
+
+  constructor(lease: Lease) {
+    this.#lease = lease;
+  }
+
+  get fencingToken(): bigint {
+    return this.#lease.fencingToken;
+  }
+
+  get signal(): AbortSignal {
+    return (this.#controller ?? this.#lease).signal;
+  }
+
+  get validUntil(): number {
+    return this.#lease.validUntil;
+  }
+
+  assertHeld(): void {
+    this.#lease.assertHeld();
+  }
+
+  transaction(): LeaseTransaction {
+    const transaction = this.#lease.transaction();
+    const guard = this.guardCommit?.bind(this);
+    if (guard === undefined) return transaction;
+    const commit = transaction.commit.bind(transaction);
+    return Object.assign(transaction, { commit: (options?: CallOptions) => guard(() => commit(options)) });
+  }
+
+  /**
+   * Gives the view a signal of its own, which aborts only with the signals that it follows. Call it in the constructor.
+   *
+   * @returns a function that stops following these signals
+   */
+  protected follow(...signals: readonly AbortSignal[]): () => void {
+    return linkSignals((this.#controller ??= new AbortController()), ...signals);
+  }
+
+  /** Runs instead of each commit, also for a transaction that was started earlier. */
+  protected guardCommit?<T>(commit: () => Promise<T>): Promise<T>;
+}
+
+/** A view that its holder releases. */
+export class LeaseView extends BorrowedLease implements Lease {
+  readonly #lease: Lease;
+
+  constructor(lease: Lease) {
+    super(lease);
+    this.#lease = lease;
+  }
+
+  release(): Promise<void> {
+    this.beforeRelease?.();
+    return this.#lease.release();
+  }
+
+  /** Like `release()`, but logs a failure instead of throwing it. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.beforeRelease?.();
+    await this.#lease[Symbol.asyncDispose]();
+  }
+
+  /** Runs on each call of `release()`, and on disposal. */
+  protected beforeRelease?(): void;
+}
