@@ -57,7 +57,7 @@ export {
   type WriteOutcome,
 } from "./recipe/compare-and-set.ts";
 export { DeletionWatch, pollWhileWaiting, waitForDeletion, watchOnce } from "./recipe/deletion-watch.ts";
-export { logLateError, resolveDrainTimeoutMs, waitForCallback } from "./recipe/handover.ts";
+export { logLateError, resolveDrainTimeoutMs, waitForCallback, waitForStop } from "./recipe/handover.ts";
 export { type DataAdapter, dataAdapter } from "./recipe/keep-alive/data-adapter.ts";
 export {
   type HealthCheck,

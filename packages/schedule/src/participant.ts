@@ -13,6 +13,7 @@ import {
   statAt,
   timers,
   unlessAborted,
+  waitForStop,
 } from "@quorate/core/internal";
 import {
   acquireLease,
@@ -260,8 +261,8 @@ export class Participant {
     const { client } = this.#job;
     const { error } = timeout;
     const ended = settledSignal(running);
-    const graceMs = session.negotiatedTimeoutMs;
-    const stopping = pause(graceMs, ended);
+    const limitMs = session.negotiatedTimeoutMs;
+    const stopping = waitForStop({ ended, limitMs });
     // If the lease was lost before the timeout, the next holder treats the run as interrupted.
     const isFailed = timeout.signal.reason === error;
     client.logger.error(`${this.#describe(run)} timed out`, { error });
@@ -273,7 +274,7 @@ export class Participant {
       await stopping;
       if (!ended.aborted) {
         client.logger.error(
-          `${this.#describe(run)} has ignored its signal for ${graceMs} ms; later runs may overlap it`,
+          `${this.#describe(run)} has ignored its signal for ${limitMs} ms; later runs may overlap it`,
         );
       }
       // `onOverlap` needs the real end.

@@ -1,12 +1,12 @@
 /**
- * The rule for a voluntary stop of a leader or a shard: the callback is asked to stop, and the lease is held until it
- * has, or for `drainTimeoutMs`. So the next holder does not overlap it, and its last fenced write is accepted.
+ * The rule for stopping a callback: its signal aborts, and its recipe keeps the lease, or a queue's slot, until the
+ * callback has ended or a limit has passed. So the next callback does not overlap it.
  *
  * @module
  */
 
 import { checkNumber } from "../arguments/ranges.ts";
-import { onceAborted } from "../async/abort.ts";
+import { onAbort } from "../async/abort.ts";
 import type { ErrorContext } from "../async/deadline.ts";
 import type { Logger } from "../diagnostics/logger.ts";
 import { LeaseLostError } from "../errors/client-errors.ts";
@@ -19,34 +19,51 @@ export function resolveDrainTimeoutMs(given: number | undefined, context: ErrorC
   return drainTimeoutMs;
 }
 
-interface Handover {
+interface StopWait {
   /** Aborts when the callback has ended. */
   readonly ended: AbortSignal;
+  readonly limitMs: number;
+  /** Ends the wait early, without `onOverdue`. */
+  readonly signal?: AbortSignal | undefined;
+  /** Whether the wait keeps the process alive after its client has closed. Default true. */
+  readonly ref?: boolean;
+  /** Called if the callback still runs after `limitMs`. */
+  readonly onOverdue?: () => void;
+}
+
+/**
+ * Waits for a callback that has been asked to stop.
+ *
+ * @returns whether the callback has ended
+ */
+export function waitForStop({ ended, limitMs, signal, ref = true, onOverdue }: StopWait): Promise<boolean> {
+  if (ended.aborted || signal?.aborted === true) return Promise.resolve(ended.aborted);
+  return new Promise((resolve) => {
+    const finish = (): void => {
+      timers.clearTimeout(timer);
+      for (const remove of removers) remove();
+      resolve(ended.aborted);
+    };
+    const timer = timers.setTimeout(() => {
+      onOverdue?.();
+      finish();
+    }, clampDelay(limitMs));
+    if (!ref) timer.unref();
+    const removers = [onAbort(ended, finish), onAbort(signal, finish)];
+  });
+}
+
+interface Handover extends Pick<StopWait, "ended" | "ref"> {
   readonly drainTimeoutMs: number;
   /** Names the lease in the warning, such as `shard 3 of /shards`. */
   readonly subject: string;
   readonly logger: Logger;
-  /** Whether the wait keeps the process alive after its client has closed. */
-  readonly ref: boolean;
 }
 
-/**
- * Call it when a callback has been asked to stop. Resolves when the lease may be released.
- *
- * @returns whether the callback has ended
- */
-export function waitForCallback({ ended, drainTimeoutMs, subject, logger, ref }: Handover): Promise<boolean> {
-  return new Promise((resolve) => {
-    const timer = timers.setTimeout(() => {
-      logger.warn(`the callback of ${subject} did not stop within ${drainTimeoutMs} ms; releasing its lease`);
-      resolve(false);
-    }, clampDelay(drainTimeoutMs));
-    if (!ref) timer.unref();
-    onceAborted(ended, () => {
-      timers.clearTimeout(timer);
-      resolve(true);
-    });
-  });
+/** `waitForStop()` for the voluntary stop of a leader or a shard. Resolves when the lease may be released. */
+export function waitForCallback({ drainTimeoutMs: limitMs, subject, logger, ...wait }: Handover): Promise<boolean> {
+  const warning = `the callback of ${subject} did not stop within ${limitMs} ms; releasing its lease`;
+  return waitForStop({ ...wait, limitMs, onOverdue: () => logger.warn(warning) });
 }
 
 /**

@@ -9,6 +9,7 @@ import {
   settledSignal,
   timers,
   transientBackoffMs,
+  waitForStop,
 } from "@quorate/core/internal";
 import { isPermanentError } from "@quorate/core/recipe";
 import { Consumer, type ConsumerParts } from "./consumer.ts";
@@ -161,18 +162,18 @@ export class Worker<Value> {
    * callback cleans up, and keeping it forever would let one hung callback stop the loop.
    */
   async #awaitOrAbandon(item: QueueItem<Value>, running: Promise<unknown>): Promise<void> {
-    const settled = settledSignal(running);
-    await pause(graceMs, settled);
+    const ended = settledSignal(running);
+    await waitForStop({ ended, limitMs: graceMs });
     const limit = Math.max(maxAbandoned, this.#settings.concurrency);
-    const mustWait = (): boolean => this.#abandoned >= limit && !settled.aborted && !this.#isStopped;
+    const mustWait = (): boolean => this.#abandoned >= limit && !ended.aborted && !this.#isStopped;
     if (mustWait()) {
       const { client, layout } = this.#parts;
       client.logger.error(
         `queue ${layout.root}: ${limit} callbacks ignore their timeout, so item ${item.id} keeps its slot`,
       );
     }
-    while (mustWait()) await pause(graceMs, settled, this.#stop.signal);
-    if (settled.aborted) return;
+    while (mustWait()) await waitForStop({ ended, limitMs: graceMs, signal: this.#stop.signal });
+    if (ended.aborted) return;
     this.#warn(`abandoning the callback of item ${item.id}, which ignores item.signal`);
     this.#abandoned++;
     void running.then(() => this.#abandoned--);

@@ -5,11 +5,12 @@
  * @module
  */
 
-import { onceAborted, pause } from "../../async/abort.ts";
+import { onceAborted } from "../../async/abort.ts";
 import { drainOf } from "../../client/drain.ts";
 import type { Logger } from "../../diagnostics/logger.ts";
 import { LeaseLostError } from "../../errors/client-errors.ts";
 import type { Session } from "../../session/session.ts";
+import { waitForStop } from "../handover.ts";
 import { RunTimeout, settledSignal } from "../run-timeout.ts";
 import type { Lease } from "./lease.ts";
 import { LeaseView } from "./lease-view.ts";
@@ -54,13 +55,11 @@ export async function runWithTimeout<Held extends Lease, T>(
   const untrack = client && drainOf(client).track(`lock ${path}`);
   onTimeout(error);
   onceAborted(ended, () => timed.detach());
-  const graceMs = session?.negotiatedTimeoutMs ?? localGraceMs;
-  await pause(graceMs, run.idle.signal, session?.signal);
-  if (!ended.aborted && !run.idle.signal.aborted && session?.signal.aborted !== true) {
-    logger.warn(
-      `the callback of lock ${path} did not stop within ${graceMs} ms after runTimeoutMs; releasing the lock`,
-    );
-  }
+  const limitMs = session?.negotiatedTimeoutMs ?? localGraceMs;
+  const warning = `the callback of lock ${path} did not stop within ${limitMs} ms after runTimeoutMs; releasing the lock`;
+  // A nested lease can still be in use after the callback has ended.
+  const onOverdue = (): void => void (ended.aborted || logger.warn(warning));
+  await waitForStop({ ended: run.idle.signal, limitMs, signal: session?.signal, onOverdue });
   timed.detach();
   run.abandoned.abort(error);
   await lease[Symbol.asyncDispose]();
