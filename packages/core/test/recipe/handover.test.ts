@@ -1,0 +1,85 @@
+import { getEventListeners } from "node:events";
+import { afterEach, beforeEach, expect, it, vi } from "vitest";
+import { LeaseLostError } from "../../src/errors/client-errors.ts";
+import { logLateError, resolveDrainTimeoutMs, waitForCallback, waitForStop } from "../../src/recipe/handover.ts";
+import { RunTimeout } from "../../src/recipe/run-timeout.ts";
+
+beforeEach(() => void vi.useFakeTimers());
+afterEach(() => void vi.useRealTimers());
+
+const createLogger = () => ({ debug: vi.fn(), info: vi.fn(), warn: vi.fn(), error: vi.fn() });
+
+it("resolveDrainTimeoutMs() defaults to 30 s, and rejects a negative value", () => {
+  expect([undefined, 0].map((ms) => resolveDrainTimeoutMs(ms, { op: "run" }))).toEqual([30_000, 0]);
+  expect(() => resolveDrainTimeoutMs(-1, { op: "run" })).toThrow("drainTimeoutMs must be");
+});
+
+it.each([
+  ["ended", "before"],
+  ["ended", "during"],
+  ["signal", "before"],
+  ["signal", "during"],
+] as const)("waitForStop() resolves and leaves nothing if %s aborts %s the wait", async (name, when) => {
+  const controllers = { ended: new AbortController(), signal: new AbortController() };
+  const [ended, signal] = [controllers.ended.signal, controllers.signal.signal];
+  if (when === "before") controllers[name].abort();
+  const waiting = waitForStop({ ended, signal, limitMs: 100 });
+  controllers[name].abort();
+  expect(vi.getTimerCount()).toBe(0);
+  expect([ended, signal].flatMap((each) => getEventListeners(each, "abort"))).toEqual([]);
+  expect(await waiting).toBe(name === "ended");
+});
+
+it.each([{}, { ref: false }])("waitForStop(%o) keeps the process alive unless ref is false", async (options) => {
+  const setTimer = vi.fn(setTimeout);
+  vi.stubGlobal("setTimeout", setTimer);
+  const waiting = waitForStop({ ended: new AbortController().signal, limitMs: 100, ...options });
+  vi.unstubAllGlobals();
+  expect(setTimer.mock.results[0]?.value.hasRef()).toBe(!("ref" in options));
+  vi.advanceTimersByTime(100);
+  expect(await waiting).toBe(false);
+});
+
+it("waitForCallback() warns after drainTimeoutMs", async () => {
+  const logger = createLogger();
+  const waiting = waitForCallback({ ended: new AbortController().signal, drainTimeoutMs: 9, subject: "x", logger });
+  vi.advanceTimersByTime(8);
+  expect(logger.warn).not.toHaveBeenCalled();
+  vi.advanceTimersByTime(1);
+  expect(logger.warn).toHaveBeenCalledWith(expect.stringContaining("of x did not stop within 9 ms"));
+  expect(await waiting).toBe(false);
+});
+
+const reason = new Error("stopping");
+const circular = new Error("circular");
+circular.cause = circular;
+
+it.each([
+  ["the signal's reason", "debug", reason],
+  ["an error that wraps the reason", "debug", { cause: { cause: reason } }],
+  ["an AbortError without a cause", "debug", { name: "AbortError" }],
+  ["an AbortedError without a cause", "debug", { name: "AbortedError" }],
+  ["the CanceledError of axios", "debug", { name: "CanceledError" }],
+  ["an AbortError with another cause", "warn", { name: "AbortError", cause: new Error("timeout") }],
+  ["a circular error", "warn", circular],
+  ["undefined", "warn", undefined],
+] as const)("logLateError() logs %s at %s", (_, level, error) => {
+  const logger = createLogger();
+  logLateError(error, AbortSignal.abort(reason), "x", logger);
+  expect(logger[level]).toHaveBeenCalledWith("the callback of x failed after it was asked to stop", { error });
+});
+
+it("logLateError() does not warn of a loss that the signal has not reported yet", () => {
+  const logger = createLogger();
+  logLateError(new LeaseLostError("lost", { reason: "deadline-passed" }), new AbortController().signal, "x", logger);
+  expect(logger.warn).not.toHaveBeenCalled();
+});
+
+it("RunTimeout.assertNotExpired() throws at the deadline, even without the timer", () => {
+  const timeout = new RunTimeout(50, undefined, "/x");
+  timeout.stop();
+  vi.advanceTimersByTime(49);
+  timeout.assertNotExpired();
+  vi.advanceTimersByTime(1);
+  expect(() => timeout.assertNotExpired()).toThrow("run /x: timed out after 50 ms");
+});
