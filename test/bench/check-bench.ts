@@ -1,9 +1,8 @@
 /**
- * Compares the CPU time per operation of the current build with that of the last release, in alternating rounds on one
- * embedded server. Fails on a regression of more than 10%. Other load on the machine affects both builds equally. Takes
- * half a minute.
+ * Compares the CPU time per operation of the current build with that of the last release, on an embedded server. Fails
+ * on a regression of more than 10%. docs/internals/performance.md describes the method and its limits.
  *
- *     npm run bench:check [-- --base <directory, tag or commit>] [--rounds 15]
+ *     npm run bench:check [-- --base <directory, tag or commit>] [--rounds 80]
  */
 import { execPath } from "node:process";
 import { fileURLToPath } from "node:url";
@@ -16,74 +15,90 @@ import { median, type Sample } from "./measure.ts";
 import { Host } from "./recipes/host.ts";
 
 /** The commit of the last release. */
-const lastRelease = "03e80569";
+const lastRelease = "a59c24f2";
 const allowedLoss = 0.1;
+/** Excludes most of the JIT compiler's work from the measurement. */
+const warmUpRounds = 25;
 
 const { values } = parseArgs({
-  options: { base: { type: "string", default: lastRelease }, rounds: { type: "string", default: "15" } },
+  options: { base: { type: "string", default: lastRelease }, rounds: { type: "string", default: "80" } },
 });
-
-interface Scenario {
-  readonly name: string;
-  readonly command: string;
-  readonly count: number;
-  readonly inFlight: number;
+const rounds = Number(values.rounds);
+if (!Number.isInteger(rounds) || rounds < 1) {
+  throw new RangeError(`--rounds must be a positive integer, got ${values.rounds}`);
 }
 
-const scenarios: readonly Scenario[] = [
-  { name: "get, 1 at a time", command: "get", count: 1000, inFlight: 1 },
-  { name: "get, 100 at a time", command: "get", count: 5000, inFlight: 100 },
-  { name: "set, 100 at a time", command: "set", count: 3000, inFlight: 100 },
-  { name: "lock, 1 at a time", command: "lock", count: 300, inFlight: 1 },
-  { name: "100 locks at a time", command: "lock", count: 1000, inFlight: 100 },
-  { name: "counter, 1 at a time", command: "count", count: 500, inFlight: 1 },
+/** `count` operations take a few milliseconds, so the machine's speed is nearly the same for both builds in a round. */
+const scenarios = [
+  { name: "get, 1 at a time", command: "get", count: 40, inFlight: 1 },
+  { name: "get, 100 at a time", command: "get", count: 1000, inFlight: 100 },
+  { name: "set, 100 at a time", command: "set", count: 700, inFlight: 100 },
+  { name: "lock, 1 at a time", command: "lock", count: 15, inFlight: 1 },
+  { name: "100 locks at a time", command: "lock", count: 100, inFlight: 100 },
+  { name: "counter, 1 at a time", command: "count", count: 20, inFlight: 1 },
 ];
 
-interface Result {
+/** The CPU time of one operation in each build, in microseconds, in one round. */
+interface Costs {
   readonly name: string;
-  readonly before: number;
-  readonly now: number;
-  /** The current cost of one operation, divided by its cost in the base build. */
-  readonly ratio: number;
+  before: number;
+  now: number;
 }
 
 const here = fileURLToPath(new URL("../..", import.meta.url));
-const hostModule = fileURLToPath(new URL("check/build-host.ts", import.meta.url));
+const hostArguments = [
+  // The CPU time of V8's compiler and garbage collector threads depends on how the kernel schedules them.
+  "--single-threaded",
+  // V8 otherwise resizes the young generation differently in each process, and collects too rarely to affect a median.
+  "--max-semi-space-size=1",
+  "--import=tsx",
+  fileURLToPath(new URL("check/build-host.ts", import.meta.url)),
+];
 
-/** Compares the medians of the two builds, which alternate in running first. */
-async function compare(hosts: readonly Host[], servers: string, scenario: Scenario, rounds: number): Promise<Result> {
-  const { name, command, count, inFlight } = scenario;
-  const costs = hosts.map((): number[] => []);
+/** Measures each build in a new process. The builds alternate in running first. */
+async function measureBuilds(base: string): Promise<Costs[]> {
+  await using server = await EmbeddedServer.start();
+  await using client = await connect(server.connectString);
+  await using released = new Host("before", execPath, [...hostArguments, base]);
+  await using current = new Host("now", execPath, [...hostArguments, here]);
+  const paths = { before: "/old", now: "/new" };
+  for (const path of Object.values(paths)) await client.create(path);
+  const measured: Costs[] = [];
   for (let round = -warmUpRounds; round < rounds; round++) {
-    const turns = [...hosts.entries()];
-    for (const [index, host] of round % 2 === 0 ? turns : turns.toReversed()) {
-      const { cpuUsPerOp } = await host.ask<Sample>(command, servers, `/${host.name}`, count, inFlight);
-      if (round >= 0) costs[index]?.push(cpuUsPerOp);
+    for (const { name, command, count, inFlight } of scenarios) {
+      const costs = { name, before: 0, now: 0 };
+      for (const host of round % 2 === 0 ? [released, current] : [current, released]) {
+        const sample = await host.ask<Sample>(command, server.connectString, paths[host.name], count, inFlight);
+        costs[host.name] = sample.cpuUsPerOp;
+      }
+      if (round >= 0) measured.push(costs);
     }
   }
-  const [before = Number.NaN, now = Number.NaN] = costs.map(median);
-  return { name, before, now, ratio: now / before };
+  return measured;
 }
 
-/** Excludes the JIT compiler's work from the measurement. */
-const warmUpRounds = 4;
+function summarize(measured: readonly Costs[]): (Costs & { readonly ratio: number })[] {
+  return scenarios.map(({ name }) => {
+    const costs = measured.filter((round) => round.name === name);
+    return {
+      name,
+      before: median(costs.map(({ before }) => before)),
+      now: median(costs.map(({ now }) => now)),
+      ratio: median(costs.map(({ before, now }) => now / before)),
+    };
+  });
+}
 
-const rounds = Number(values.rounds);
 const base = await buildOf(values.base);
-await using server = await EmbeddedServer.start();
-await using client = await connect(server.connectString);
-await using released = new Host("before", execPath, ["--import", "tsx", hostModule, base]);
-await using current = new Host("now", execPath, ["--import", "tsx", hostModule, here]);
-for (const { name } of [released, current]) await client.create(`/${name}`);
-
-const results: Result[] = [];
-for (const scenario of scenarios) {
-  const result = await compare([released, current], server.connectString, scenario, rounds);
-  // A regression must appear twice, because other load on the machine can cause one.
-  const isLoss = result.ratio > 1 + allowedLoss;
-  results.push(isLoss ? await compare([released, current], server.connectString, scenario, 2 * rounds) : result);
+const measured = await measureBuilds(base);
+// Two processes of one build can differ by a few percent for as long as they run, which more rounds cannot correct.
+const isNearLimit = ({ ratio }: { readonly ratio: number }): boolean => ratio > 1 + allowedLoss / 2;
+for (let pairs = 1; pairs < 3 && summarize(measured).some(isNearLimit); pairs++) {
+  console.error("a scenario is near or above the limit; measuring again in new processes");
+  measured.push(...(await measureBuilds(base)));
 }
 
+const results = summarize(measured);
 const rows = results.map(({ name, before, now, ratio }) => {
   const verdict = ratio > 1 + allowedLoss ? "costs too much" : "";
   return [name, before.toFixed(1), now.toFixed(1), ratio.toFixed(2), verdict];

@@ -17,11 +17,13 @@ type Work = (index: number) => Promise<unknown>;
 
 let connecting: ReturnType<typeof connect> | undefined;
 
-/** @param prepare returns the operation to measure */
+/** @param prepare is called once, and returns the operation to measure */
 function scenario(prepare: (client: Awaited<ReturnType<typeof connect>>, base: string) => Work): Run {
+  let work: Work | undefined;
   return async (servers, base, count, inFlight) => {
     connecting ??= connect(servers);
-    return measure(count, inFlight, prepare(await connecting, base));
+    work ??= prepare(await connecting, base);
+    return measure(count, inFlight, work);
   };
 }
 
