@@ -40,7 +40,7 @@ describe.skipIf(!hasChromium)("queues and schedules in quorate ui", () => {
     await meanwhile?.();
     await dialog.getByRole("button", { name: verb }).click();
     // If the change fails, the dialog stays open and shows the reason.
-    await expect.poll(() => dialog.allInnerTexts()).toEqual([]);
+    await eventually(async () => expect(await dialog.allInnerTexts()).toEqual([]));
   }
 
   test("shows payloads and reasons as text, and discards one item, retries one and retries all", async () => {

@@ -68,9 +68,11 @@ describe.skipIf(!hasChromium)("quorate ui with 100 problems", () => {
   test("shows the worst three of a group, and the number of problems in the tile and the title", async () => {
     await filter("");
     const stalled = problems().locator(".problem-group", { hasText: "Queues without progress" });
-    await expect
-      .poll(() => stalled.getByRole("link").allInnerTexts())
-      .toEqual([9, 8, 7].map((index) => `${path}/queues/export-${index}`));
+    await eventually(async () =>
+      expect(await stalled.getByRole("link").allInnerTexts()).toEqual(
+        [9, 8, 7].map((index) => `${path}/queues/export-${index}`),
+      ),
+    );
     await page.locator(".tile", { hasText: "stalled, 10 waiting, and 59 more problems" }).waitFor();
     expect(await page.title()).toBe("100 problems · Quorate");
   });

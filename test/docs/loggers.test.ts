@@ -8,6 +8,7 @@ import { fastify } from "fastify";
 import { pino } from "pino";
 import { afterEach, expect, it, vi } from "vitest";
 import winston from "winston";
+import { eventually } from "../support/eventually.ts";
 
 afterEach(() => vi.restoreAllMocks());
 
@@ -63,7 +64,7 @@ it.each(Object.entries(loggers))(
       for (const error of errors) {
         output = "";
         client.logger[level]("job /a%c3%d0 failed", { error, token: 2n ** 60n + 1n });
-        await expect.poll(() => output).toContain("job /a%c3%d0 failed");
+        await eventually(() => expect(output).toContain("job /a%c3%d0 failed"));
         for (const part of ["card declined", "bank away", "loggers.test.ts", "1152921504606846977"]) {
           expect(output).toContain(part);
         }

@@ -5,6 +5,7 @@ import { Mutex } from "@quorate/lock";
 import { Queue } from "@quorate/sync";
 import { EmbeddedServer } from "@quorate/testing";
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from "vitest";
+import { eventually } from "../support/eventually.ts";
 
 let server: EmbeddedServer;
 const clients: Client[] = [];
@@ -43,7 +44,7 @@ describe.each(failing)("a callback that %s", (_, callback) => {
     const client = await open({ logger: broken });
     const before = client.session.id;
     server.expireSession(before);
-    await vi.waitUntil(() => client.state === "connected" && client.session.id !== before, 45_000);
+    await eventually(() => client.state === "connected" && client.session.id !== before);
     await client.create(`/by-a-broken-logger-${systemRandom.uuid()}`);
     await client.close();
     expect(await client.closed).toBeUndefined();
@@ -55,7 +56,7 @@ describe.each(failing)("a callback that %s", (_, callback) => {
     const mutex = new Mutex(client, `/revoked-${systemRandom.uuid()}`);
     const lease = await mutex.acquire({ onRevoke: callback });
     expect(await mutex.revoke()).toBe(true);
-    await vi.waitUntil(() => error.mock.calls.length > 0, 45_000);
+    await eventually(() => error.mock.calls.length > 0);
     expect(error).toHaveBeenCalledWith(expect.any(String), { error: failure });
     lease.assertHeld();
     await lease.release();
@@ -70,7 +71,7 @@ describe.each(failing)("a callback that %s", (_, callback) => {
     await using node = await EphemeralNode.keep(client, path, null, { healthCheck: { check, intervalMs: 5 } });
     expect(node.state).toMatchObject({ kind: "absent", reason: "unhealthy" });
     isBroken = false;
-    await vi.waitUntil(() => node.isPresent, 45_000);
+    await eventually(() => node.isPresent);
     expect(await client.exists(path)).toBeDefined();
   });
 
@@ -82,10 +83,10 @@ describe.each(failing)("a callback that %s", (_, callback) => {
     const schema = { "~standard": { version: 1, vendor: "test", validate } } as const;
     await using config = await ConfigWatcher.open(client, path, { schema });
     await client.set(path, "2");
-    await vi.waitUntil(() => config.invalid !== undefined, 45_000);
+    await eventually(() => config.invalid !== undefined);
     expect(config.value).toBe(1);
     await client.set(path, "3");
-    await vi.waitUntil(() => config.value === 3, 45_000);
+    await eventually(() => config.value === 3);
   });
 
   test("as the with option of ack() makes ack() reject, and the item stays claimed", async () => {
@@ -106,7 +107,7 @@ test("a random source that throws is logged, and systemRandom is used instead", 
   const client = await open({ random: { float: fails, uuid: fails }, logger });
   const before = client.session.id;
   server.expireSession(before);
-  await vi.waitUntil(() => client.state === "connected" && client.session.id !== before, 45_000);
+  await eventually(() => client.state === "connected" && client.session.id !== before);
   const lease = await new Mutex(client, `/random-${systemRandom.uuid()}`).acquire();
   await lease.release();
   expect(error).toHaveBeenCalledWith("random.uuid() failed: from a callback", { error: failure });

@@ -1,5 +1,6 @@
 import { roundRobin, ServiceRegistry } from "@quorate/registry";
 import { expect, test } from "vitest";
+import { eventually } from "../support/eventually.ts";
 import { ownServer } from "../support/own-server.ts";
 
 const pathOf = (id: string): string => `/services/orders/${id}`;
@@ -18,6 +19,6 @@ test("pick() returns an ejected instance again after its znode is recreated duri
 
   server.dropConnections({ sessionId: client.session.id });
   await writer.transaction().delete(pathOf("a")).create(pathOf("a"), entryOf("a", 2)).commit();
-  await expect.poll(() => service.instances.find(({ id }) => id === "a")?.port).toBe(2);
+  await eventually(() => expect(service.instances.find(({ id }) => id === "a")?.port).toBe(2));
   expect(picked()).toEqual(new Set(["a", "b"]));
 });

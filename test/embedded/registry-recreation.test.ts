@@ -2,6 +2,7 @@ import type { Client } from "@quorate/core";
 import { ServiceRegistry } from "@quorate/registry";
 import { DubboRegistry } from "@quorate/registry/dubbo";
 import { describe, expect, test, vi } from "vitest";
+import { eventually } from "../support/eventually.ts";
 import { ownServer } from "../support/own-server.ts";
 
 const kinds = [
@@ -14,7 +15,7 @@ const orders = { name: "orders", port: 80 };
 function manualCheck(thresholds: object) {
   const pending: ((hasPassed: boolean) => void)[] = [];
   const check = () => new Promise<boolean>((resolve) => void pending.push(resolve));
-  const nextCheck = () => vi.waitUntil(() => pending.length > 0, { interval: 1 });
+  const nextCheck = () => eventually(() => pending.length > 0, { intervalMs: 1 });
   /** Finishes the newest check with each result, and waits for the start of the next check. */
   const finish = async (...results: boolean[]): Promise<void> => {
     for (const result of results) {
@@ -46,8 +47,8 @@ describe.each(kinds)("%s", (_name, registryOf) => {
         local.mockReturnValue(address);
         if (cause === "an expiry") server.expireSession(client.session.id);
         else await other.delete(registration.instance.path);
-        await expect.poll(addresses).toEqual([address]);
-        await expect.poll(() => registration.isPresent).toBe(true);
+        await eventually(() => expect(addresses()).toEqual([address]));
+        await eventually(() => expect(registration.isPresent).toBe(true));
         expect(registration.instance.address).toBe(address);
         expect((await other.exists(registration.instance.path))?.version).toBe(0);
       }
@@ -55,7 +56,7 @@ describe.each(kinds)("%s", (_name, registryOf) => {
       // Three creates and two deletes: the previous address was never registered again.
       expect((await other.exists(directory))?.cversion).toBe(5);
       await registration.close();
-      await expect.poll(addresses).toEqual([]);
+      await eventually(() => expect(addresses()).toEqual([]));
     },
   );
 
@@ -67,8 +68,8 @@ describe.each(kinds)("%s", (_name, registryOf) => {
     await Promise.resolve();
     local.mockReturnValue("10.0.0.2");
     await updating;
-    await expect.poll(addresses).toEqual(["10.0.0.2"]);
-    await expect.poll(() => registration.instance).toMatchObject({ address: "10.0.0.2", enabled: false });
+    await eventually(() => expect(addresses()).toEqual(["10.0.0.2"]));
+    await eventually(() => expect(registration.instance).toMatchObject({ address: "10.0.0.2", enabled: false }));
   });
 
   test("recreates the entry with the address that the caller gave", async () => {
@@ -77,7 +78,7 @@ describe.each(kinds)("%s", (_name, registryOf) => {
     local.mockReturnValue("10.0.0.2");
     const { path } = registration.instance;
     await other.delete(path);
-    await expect.poll(() => other.exists(path)).toBeDefined();
+    await eventually(async () => expect(await other.exists(path)).toBeDefined());
     expect(registration.instance.address).toBe("10.0.0.1");
   });
 
@@ -92,12 +93,12 @@ describe.each(kinds)("%s", (_name, registryOf) => {
     await finish(true, false, true);
     expect(await exists()).toBe(false);
     await finish(true);
-    await expect.poll(() => registration.isPresent).toBe(true);
+    await eventually(() => expect(registration.isPresent).toBe(true));
     const { state } = registration;
     await finish(false, false, true, false, false);
     expect([await exists(), registration.state]).toEqual([true, state]);
     await finish(false);
-    await expect.poll(exists).toBe(false);
+    await eventually(async () => expect(await exists()).toBe(false));
   });
 
   test.for([{ failureThreshold: 0 }, { successThreshold: 1.5 }])("rejects %o with INVALID_ARGUMENT", async (wrong) => {
@@ -114,10 +115,10 @@ test("update() of a Dubbo provider keeps the counts of its health check", async 
   await finish(true, true, false);
   const registration = await registering;
   const updating = registration.update({ weight: 5 });
-  await vi.waitUntil(() => pending.length === 2);
+  await eventually(() => pending.length === 2);
   await finish(false);
   await updating;
   expect(registration.isPresent).toBe(true);
   await finish(false);
-  await expect.poll(() => registration.state).toMatchObject({ reason: "unhealthy" });
+  await eventually(() => expect(registration.state).toMatchObject({ reason: "unhealthy" }));
 });

@@ -3,6 +3,7 @@ import { Mutex } from "@quorate/lock";
 import { EmbeddedServer } from "@quorate/testing";
 import { simulate } from "@quorate/testing/simulation";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
+import { eventually } from "../support/eventually.ts";
 
 /** Loads a second copy of the packages. */
 async function reload() {
@@ -49,7 +50,7 @@ test("a reloaded Mutex waits for the old one on the same client, and reports the
   const lease = await acquiring;
   expect(server.leaks().ephemerals).toHaveLength(1);
   server.expireSession(client.session.id);
-  await expect.poll(() => lease.signal.aborted).toBe(true);
+  await eventually(() => expect(lease.signal.aborted).toBe(true));
   await client.whenConnected();
 });
 

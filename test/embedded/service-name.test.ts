@@ -3,6 +3,7 @@ import { connect } from "@quorate/core";
 import { EmbeddedServer, FaultProxy } from "@quorate/testing";
 import { afterAll, afterEach, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { DnsServer } from "../support/dns-server.ts";
+import { eventually } from "../support/eventually.ts";
 import { addressOf } from "../support/wire.ts";
 
 const service = "_zookeeper._tcp.example.com";
@@ -43,7 +44,7 @@ test("a session moves to a server that was added to the SRV records after it con
   const { session } = client;
   names.services.set(service, [named(next.connectString)]);
   await old.close();
-  await expect.poll(() => client.servers).toEqual([named(next.connectString)]);
+  await eventually(() => expect(client.servers).toEqual([named(next.connectString)]));
   await client.whenConnected();
   expect(client.session).toBe(session);
 });
@@ -58,7 +59,7 @@ test("connect() rejects and names the service if it has no SRV records", async (
 
 test("a client with waitForSession: false connects when the SRV records appear", async () => {
   await using client = await connect(`dns-srv://${service}`, { waitForSession: false });
-  await expect.poll(() => client.failedAttempts).not.toEqual([]);
+  await eventually(() => expect(client.failedAttempts).not.toEqual([]));
   names.services.set(service, [named(server.connectString)]);
   expect(await client.exists("/", { timeoutMs: 30_000 })).toBeDefined();
 });
@@ -85,5 +86,5 @@ test("connect() with a short dns-srv:// name finds the records in a search domai
   names.services.set("_client._tcp.zk.shop.svc.test", [named(old.connectString)]);
   names.services.set("_client._tcp.zk.svc.test", [named(server.connectString)]);
   await old.close();
-  await expect.poll(() => client.servers).toEqual([named(server.connectString)]);
+  await eventually(() => expect(client.servers).toEqual([named(server.connectString)]));
 });

@@ -5,6 +5,7 @@ import { ServiceRegistry } from "@quorate/registry";
 import { DubboRegistry } from "@quorate/registry/dubbo";
 import { EmbeddedServer } from "@quorate/testing";
 import { beforeEach, describe, expect, it, onTestFinished } from "vitest";
+import { eventually } from "../support/eventually.ts";
 
 let server: EmbeddedServer;
 
@@ -37,15 +38,15 @@ describe("while the server throttles", () => {
       const events = client.watch("/config");
       const config = await ConfigWatcher.open(client, "/config");
       const status = statusOf(client, "/config");
-      await expect.poll(status).toBe("alive");
+      await eventually(() => expect(status()).toBe("alive"));
       // The event arrives before the caches can read the znode.
       const throttle = async (): Promise<void> => {
         for await (const _ of events) return server.throttle(1);
       };
       await Promise.all([throttle(), admin.set("/config", "2")]);
-      await expect.poll(() => [config.stale, config.ageMs > 0, status()]).toEqual([true, true, "suspected"]);
+      await eventually(() => expect([config.stale, config.ageMs > 0, status()]).toEqual([true, true, "suspected"]));
       server.throttle(0);
-      await expect.poll(() => [config.stale, config.value, status()]).toEqual([false, 2, "alive"]);
+      await eventually(() => expect([config.stale, config.value, status()]).toEqual([false, 2, "alive"]));
     },
   );
 });
@@ -59,11 +60,11 @@ describe("on a read-only server", () => {
     const orders = await new ServiceRegistry(client).discover("orders");
     const [present, missing] = [statusOf(client, "/config"), statusOf(client, "/missing")];
     const state = () => [config.stale, orders.stale, present(), missing()];
-    await expect.poll(state).toEqual([true, true, "suspected", "suspected"]);
+    await eventually(() => expect(state()).toEqual([true, true, "suspected", "suspected"]));
     expect([config.value, config.ageMs > 0]).toEqual([1, true]);
     server.readOnly(false);
     server.dropConnections();
-    await expect.poll(state).toEqual([false, false, "alive", "dead"]);
+    await eventually(() => expect(state()).toEqual([false, false, "alive", "dead"]));
   });
 });
 
@@ -84,7 +85,7 @@ describe.each([
       await registry.close();
       expect(await calls).toMatchObject(Array.from({ length: 3 }, () => ({ reason: { code: "CLOSED" } })));
       await client.sync("/");
-      await expect.poll(() => server.leaks()).toMatchObject({ watches: [], ephemerals: [] });
+      await eventually(() => expect(server.leaks()).toMatchObject({ watches: [], ephemerals: [] }));
     },
   );
 });

@@ -84,7 +84,7 @@ test.skipIf(zookeeperHome === undefined)(
     const watchers = await Promise.all(Array.from({ length: 4 }, () => open({ retry, driver: killer.driver })));
     const views = await Promise.all(watchers.map(openViews));
     const seen = () => views.map((current) => current());
-    await expect.poll(seen).toEqual(views.map(() => ({ config: { n: 1 }, port: 1, members: ["a"] })));
+    await eventually(() => expect(seen()).toEqual(views.map(() => ({ config: { n: 1 }, port: 1, members: ["a"] }))));
 
     // The load changes the watched znodes, so that the views have to read during the overload.
     const errorCodes = new Set<string>();
@@ -108,7 +108,9 @@ test.skipIf(zookeeperHome === undefined)(
 
     await Promise.all(znodesAt(1_000).map(([path, data]) => admin.set(path, data)));
     await admin.create("/group/b");
-    await expect.poll(seen).toEqual(views.map(() => ({ config: { n: 1_000 }, port: 1_000, members: ["a", "b"] })));
+    await eventually(() =>
+      expect(seen()).toEqual(views.map(() => ({ config: { n: 1_000 }, port: 1_000, members: ["a", "b"] }))),
+    );
     await Promise.all(lockPaths.map((path) => new Mutex(admin, path).run(() => {}, { timeoutMs: 45_000 })));
     // An expiry would have freed the locks too.
     expect(holder.session.id).toBe(sessionId);

@@ -11,8 +11,9 @@ import { ServiceRegistry, weighted } from "@quorate/registry";
 import { createDispatcher, type DispatcherOptions } from "@quorate/registry/undici";
 import * as undici from "undici";
 import { Agent, Client, RetryAgent, request, fetch as undiciFetch } from "undici";
-import { beforeEach, describe, expect, inject, onTestFinished, test, vi } from "vitest";
+import { beforeEach, describe, expect, inject, onTestFinished, test } from "vitest";
 import { certificateFor } from "../support/certificates.ts";
+import { eventually } from "../support/eventually.ts";
 import { refusingPort } from "../support/refusing-port.ts";
 
 let registry: ServiceRegistry;
@@ -62,7 +63,7 @@ const calls: [string, Call][] = [
 
 /** The reason of a real `AbortSignal.timeout()`, so that a test decides when the timeout passes. */
 const expired = AbortSignal.timeout(0);
-await vi.waitUntil(() => expired.aborted, { interval: 1 });
+await eventually(() => expired.aborted, { intervalMs: 1 });
 const timeout: unknown = expired.reason;
 
 async function serve(listener: RequestListener): Promise<void> {
@@ -123,7 +124,7 @@ test("a timeout ejects no instance while the caller does not read the response",
   const controller = new AbortController();
   const options = { dispatcher: dispatcherOf(), signal: controller.signal, highWaterMark: 1 };
   const { body } = await request("http://orders.service/", options);
-  await vi.waitUntil(() => body.readableLength > 0);
+  await eventually(() => body.readableLength > 0);
   controller.abort(timeout);
   await expect(body.text()).rejects.toThrow();
   expect(ejections).toEqual([]);
@@ -281,7 +282,7 @@ describe("TLS", async () => {
     const dispatcher = trusting();
     await errorsOf(dispatcher, 1);
     await registration.update({ payload: "new" });
-    await vi.waitUntil(() => view.instances[0]?.payload === "new", { timeout: 20_000 });
+    await eventually(() => view.instances[0]?.payload === "new");
     await new Promise(setImmediate);
     reset(server, 2);
     expect(await errorsOf(dispatcher, 1)).toEqual([]);

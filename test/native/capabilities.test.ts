@@ -6,6 +6,7 @@ import { native } from "@quorate/native";
 import { CountDownLatch, DoubleBarrier, Queue } from "@quorate/sync";
 import { EmbeddedServer, FaultProxy } from "@quorate/testing";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { eventually } from "../support/eventually.ts";
 import { failureOf } from "../support/failures.ts";
 import { observing } from "../support/observing.ts";
 import { addressOf } from "../support/wire.ts";
@@ -78,7 +79,7 @@ describe("the native driver rejects with UNSUPPORTED and names the default drive
     const { session: pinned } = disconnected;
     proxy.mode = "refuse";
     proxy.cut();
-    await expect.poll(() => disconnected.state).toBe("suspended");
+    await eventually(() => expect(disconnected.state).toBe("suspended"));
     for (const request of [
       disconnected.transaction().create("/t").commit(),
       pinned.transaction().create("/t").commit(),
@@ -169,7 +170,7 @@ test("watches whose paths exceed one frame survive a reconnect", async () => {
   await using other = await connect(server.connectString, observing);
   proxy.cut();
   await Promise.all(paths.map((path) => other.create(path)));
-  await expect.poll(() => seen.size).toBe(paths.length);
+  await eventually(() => expect(seen.size).toBe(paths.length));
   expect(watching.session.id).toBe(id);
   // An oversized frame would have made the server close the second connection too.
   expect(proxy.stats().connections).toBe(2);

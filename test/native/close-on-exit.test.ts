@@ -2,6 +2,7 @@ import { connect } from "@quorate/core";
 import { EmbeddedServer } from "@quorate/testing";
 import { expect, test } from "vitest";
 import { bundled } from "../support/bundled.ts";
+import { eventually } from "../support/eventually.ts";
 import { RunningProcess } from "../support/running-process.ts";
 
 test("closeOnExit deletes the ephemeral znodes of the native driver's session", async () => {
@@ -10,5 +11,5 @@ test("closeOnExit deletes the ephemeral znodes of the native driver's session", 
   const program = await bundled(new URL("workers/exiting.ts", import.meta.url));
   await using exiting = new RunningProcess(process.execPath, [program, server.connectString]);
   expect(await exiting.result).toMatchObject({ status: 7, stdout: "/ephemeral\n" });
-  await expect.poll(() => client.exists("/ephemeral")).toBeUndefined();
+  await eventually(async () => expect(await client.exists("/ephemeral")).toBeUndefined());
 });

@@ -8,6 +8,7 @@ import { ErrorCode, OpCode } from "@quorate/protocol";
 import { EmbeddedServer } from "@quorate/testing";
 import { expect, test } from "vitest";
 import { bundled } from "../support/bundled.ts";
+import { eventually } from "../support/eventually.ts";
 import { failureOf } from "../support/failures.ts";
 import { ScriptedTcpServer } from "./support/scripted-tcp-server.ts";
 import { withOverrides } from "./support/with-overrides.ts";
@@ -63,7 +64,7 @@ test("the native driver retries a throttled setWatches on the same connection", 
   const { reply } = watchOnce(client.session, { kind: "exists", path: "/a" }, () => {});
   expect(await reply).toBeUndefined();
   await failureOf(client.sync("/"));
-  await expect.poll(() => rejections).toBe(-1);
+  await eventually(() => expect(rejections).toBe(-1));
   expect(server.handshakes).toHaveLength(2);
 });
 
@@ -79,7 +80,7 @@ test("the native driver sends a ping after a credential, which does not confirm 
   });
   await using client = await connect(server.connectString, { driver: native() });
   await client.addAuth({ scheme: "digest", credential: "jo:secret" });
-  await expect.poll(() => types.slice(0, 2)).toEqual([OpCode.auth, OpCode.ping]);
+  await eventually(() => expect(types.slice(0, 2)).toEqual([OpCode.auth, OpCode.ping]));
 });
 
 test("a request that the C client rejects fails with outcome not-applied", async () => {

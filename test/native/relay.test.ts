@@ -5,6 +5,7 @@ import { native } from "@quorate/native";
 import { ConnectRequest, Writer } from "@quorate/protocol";
 import { EmbeddedServer, FaultProxy } from "@quorate/testing";
 import { expect, test } from "vitest";
+import { eventually } from "../support/eventually.ts";
 import { holdEventLoop } from "../support/hold-event-loop.ts";
 import { addressOf } from "../support/wire.ts";
 import { ScriptedTcpServer } from "./support/scripted-tcp-server.ts";
@@ -64,7 +65,7 @@ test("a new C client resumes the session with its id, password and last zxid", a
   await client.exists("/a");
   await client.get("/a").catch(() => {});
   await client.whenConnected();
-  await expect.poll(() => server.handshakes.length).toBe(2);
+  await eventually(() => expect(server.handshakes.length).toBe(2));
   const [, resumed] = server.handshakes;
   // The two zxids are those of the version probe and of `exists`.
   expect(resumed).toMatchObject({ sessionId: 0x1234n, lastZxidSeen: 2n });
@@ -77,7 +78,7 @@ test("the native driver drops a silent server and keeps its session", async () =
   await using client = await connect(proxy.connectString, { driver: native(), sessionTimeoutMs: 10_000 });
   const { session } = client;
   proxy.mode = "blackhole";
-  await expect.poll(() => client.state).not.toBe("connected");
+  await eventually(() => expect(client.state).not.toBe("connected"));
   expect(client.state).toBe("suspended");
   proxy.mode = "pass";
   await client.whenConnected();

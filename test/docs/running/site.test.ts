@@ -7,6 +7,7 @@ import { promisify } from "node:util";
 import { inflateSync } from "node:zlib";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { hasChromium, launchChromium } from "../../command/support/page.ts";
+import { eventually } from "../../support/eventually.ts";
 
 const site = mkdtempSync(join(tmpdir(), "quorate-site-"));
 /** The HTML of each page, by its path. */
@@ -70,11 +71,9 @@ test.runIf(hasChromium)("without a network, a search finds Mutex and every diagr
   await page.getByRole("button", { name: "Search" }).click();
   const result = page.locator("#tsd-search-results a[href$='lock.Mutex.html']");
   // The field ignores input until the index has loaded.
-  await expect
-    .poll(async () => (await result.isVisible()) || page.locator("#tsd-search-input").fill("Mutex"), {
-      interval: 1_000,
-    })
-    .toBe(true);
+  await eventually(async () => (await result.isVisible()) || page.locator("#tsd-search-input").fill("Mutex"), {
+    intervalMs: 1_000,
+  });
   await result.click();
   await page.getByRole("heading", { level: 1, name: "Class Mutex" }).waitFor();
 

@@ -2,6 +2,7 @@ import { createSecretKey } from "node:crypto";
 import { createRequire } from "node:module";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import * as z from "zod";
+import { eventually } from "../../../../test/support/eventually.ts";
 import { ConfigTree, ConfigWatcher } from "../../src/index.ts";
 import { clientOf, startServer } from "../support/servers.ts";
 
@@ -63,7 +64,7 @@ async function reportedKeys(schema: z.ZodType<object>, onItem: (item: object) =>
   for (const item of ["1", "2"]) {
     for (const value of Object.values(tree.value)) onItem(Object(value) as object);
     const { mzxid } = await client.set("/app", JSON.stringify({ limit: 2, item }));
-    await vi.waitUntil(() => tree.version.mzxid === mzxid, 30_000);
+    await eventually(() => tree.version.mzxid === mzxid);
   }
   return reported;
 }

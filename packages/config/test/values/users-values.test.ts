@@ -1,8 +1,9 @@
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import type { Client } from "@quorate/core";
-import { beforeEach, expect, test, vi } from "vitest";
+import { beforeEach, expect, test } from "vitest";
 import * as z from "zod";
+import { eventually } from "../../../../test/support/eventually.ts";
 import { ConfigTree, ConfigWatcher } from "../../src/index.ts";
 import { clientOf, startServer, temporaryDirectory } from "../support/servers.ts";
 import { updated } from "../support/updated.ts";
@@ -135,7 +136,7 @@ test.each([Secret, Opaque])("a tree reports a change to a private field of %o", 
   const changed: unknown[] = [];
   tree.on("change", ({ changes }) => changed.push(changes.map(({ path }) => path)));
   await client.set("/app/key", '"b"');
-  await vi.waitUntil(() => tree.value.key.read() === "b", 30_000);
+  await eventually(() => tree.value.key.read() === "b");
   expect(changed).toEqual([[["key"]]]);
 });
 
@@ -180,7 +181,7 @@ test("a tree warns of a rounded integer once for each version of its znode", asy
   await client.create("/app/db/id", id, { parents: true });
   await using tree = await ConfigTree.open(client, "/app");
   await client.create("/app/shard", `{"id": ${id}}`);
-  await vi.waitUntil(() => "shard" in tree.value, 30_000);
+  await eventually(() => "shard" in tree.value);
   expect(warnedKeys()).toEqual([["db.id"], ["shard.id"]]);
 });
 

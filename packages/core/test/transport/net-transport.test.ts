@@ -3,6 +3,7 @@ import { type AddressInfo, createServer, type Server, type Socket } from "node:n
 import { networkInterfaces } from "node:os";
 import { createServer as createTlsServer } from "node:tls";
 import { afterEach, describe, expect, it } from "vitest";
+import { eventually } from "../../../../test/support/eventually.ts";
 import type { TlsOptions } from "../../src/driver/tls-options.ts";
 import { netTransport } from "../../src/transport/net-transport.ts";
 import type { ByteStream, StreamEvents } from "../../src/transport/transport.ts";
@@ -74,11 +75,6 @@ function dial(port: number, options: { host?: string; address?: string; tls?: Tl
   return { stream, eventLog, outcome, closed, received: () => Buffer.concat(chunks).toString() };
 }
 
-async function until(condition: () => boolean): Promise<void> {
-  for (let tries = 0; tries < 5000 && !condition(); tries++) await new Promise((resolve) => setTimeout(resolve, 1));
-  expect(condition()).toBe(true);
-}
-
 function echo(socket: Socket): void {
   socket.pipe(socket);
 }
@@ -90,7 +86,7 @@ describe("netTransport over TCP", () => {
       const dialled = dial(await listening(createServer(echo), address), { address });
       expect(await dialled.outcome).toBe("open");
       dialled.stream.write(Buffer.from("hello"));
-      await until(() => dialled.received() === "hello");
+      await eventually(() => dialled.received() === "hello");
     }
   });
 
@@ -121,7 +117,7 @@ describe("netTransport over TCP", () => {
     const { stream, outcome, closed } = dial(port);
     await outcome;
     stream.write(Buffer.alloc(32 * 1024 * 1024));
-    await until(() => socket !== undefined && stream.queuedBytes > 0);
+    await eventually(() => socket !== undefined && stream.queuedBytes > 0, { intervalMs: 1 });
     socket?.end();
     expect((await closed).message).toBe("the server closed the connection");
   });
@@ -153,7 +149,7 @@ describe("netTransport over TLS", () => {
       const dialled = dial(port, { host, tls: { ca: cert } });
       expect(await dialled.outcome).toBe("open");
       dialled.stream.write(Buffer.from("hello"));
-      await until(() => dialled.received() === "hello");
+      await eventually(() => dialled.received() === "hello");
     }
   });
 
@@ -208,7 +204,7 @@ describe("netTransport over TLS", () => {
     const dialled = dial(port, { host: "localhost", tls: { ca: cert, cert, key } });
     expect(await dialled.outcome).toBe("open");
     dialled.stream.write(Buffer.from("hello"));
-    await until(() => dialled.received() === "hello");
+    await eventually(() => dialled.received() === "hello");
   });
 
   it("fails against a plaintext server that closes the connection", async () => {

@@ -1,4 +1,5 @@
 import { afterAll, expect, test, vi } from "vitest";
+import { eventually } from "../../../../test/support/eventually.ts";
 import type { QueueItem } from "../../src/view.ts";
 
 const fetched = vi.fn<typeof fetch>();
@@ -44,7 +45,7 @@ test.each(["paymentsprocessing-", "paymentsprocessing"])("the filter %s1 is not 
 test("the filter finds the queue of a ready item by its id", async () => {
   fetched.mockImplementation(async () => Response.json({ paths: ["/mail/items/q0-0000000007"], more: false }));
   search.set("q0-0000000007@0x1f");
-  await vi.waitFor(() => expect(rowMatches(empty)).toBe(true));
+  await eventually(() => expect(rowMatches(empty)).toBe(true));
   expect(fetched.mock.lastCall?.[0]).toBe("search?text=q0-0000000007");
   expect(rowMatches({ ...empty, path: "/other" })).toBe(false);
 });

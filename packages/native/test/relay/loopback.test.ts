@@ -1,6 +1,7 @@
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { afterEach, beforeEach, expect, test } from "vitest";
+import { eventually } from "../../../../test/support/eventually.ts";
 import { Loopback, type LoopbackEndpoint } from "../../src/relay/loopback.ts";
 
 let loopback: Loopback;
@@ -46,7 +47,7 @@ function handshakeWith(token: Uint8Array): Buffer {
 async function cClient(): Promise<Socket> {
   const socket = await connectToPort();
   socket.write(handshakeWith(endpoint.token));
-  await expect.poll(() => eventLog).toContain("open");
+  await eventually(() => expect(eventLog).toContain("open"));
   return socket;
 }
 
@@ -71,7 +72,7 @@ test("Loopback closes a connection with the wrong token and still accepts the C 
   loopback.write(Buffer.from("response"));
   expect(String((await responded)[0])).toBe("response");
   client.write("request");
-  await expect.poll(() => eventLog).toEqual(["open", "request"]);
+  await eventually(() => expect(eventLog).toEqual(["open", "request"]));
 });
 
 test("Loopback accepts a handshake in several chunks, but not one with trailing bytes", async () => {
@@ -84,7 +85,7 @@ test("Loopback accepts a handshake in several chunks, but not one with trailing 
     client.write(piece);
     await new Promise((resolve) => setTimeout(resolve, 5));
   }
-  await expect.poll(() => eventLog).toEqual(["open"]);
+  await eventually(() => expect(eventLog).toEqual(["open"]));
 });
 
 test("Loopback closes the port and all other connections once the C client has connected", async () => {
@@ -98,7 +99,7 @@ test("Loopback closes the port and all other connections once the C client has c
 test("Loopback keeps at most 16 silent connections and still accepts the C client", async () => {
   const silent: Socket[] = [];
   for (let count = 0; count < 40; count++) silent.push(await connectToPort());
-  await expect.poll(() => silent.filter(({ closed }) => !closed).length).toBeLessThanOrEqual(16);
+  await eventually(() => expect(silent.filter(({ closed }) => !closed).length).toBeLessThanOrEqual(16));
   await cClient();
 });
 
@@ -114,5 +115,5 @@ test("Loopback.destroy() closes all connections without emitting an event", asyn
 
 test("Loopback reports when the C client disconnects", async () => {
   (await cClient()).destroy();
-  await expect.poll(() => eventLog).toEqual(["open", "the C client closed its connection"]);
+  await eventually(() => expect(eventLog).toEqual(["open", "the C client closed its connection"]));
 });

@@ -16,6 +16,7 @@ import {
   Xid,
 } from "@quorate/protocol";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { eventually } from "../../../../test/support/eventually.ts";
 import { newSessionState } from "../../../core/src/wire/session-state.ts";
 import type { LoopbackEndpoint } from "../../src/relay/loopback.ts";
 import { Relay } from "../../src/relay/relay.ts";
@@ -77,7 +78,7 @@ beforeEach(async () => {
   const own = { ...request, lastZxidSeen: 0n, sessionId: 0n, passwd: endpoint.token };
   writer.frame(() => ConnectRequest.write(writer, own));
   client.write(writer.take());
-  await expect.poll(() => toServer.length).toBe(1);
+  await eventually(() => expect(toServer.length).toBe(1));
 });
 
 afterEach(() => {
@@ -120,7 +121,7 @@ async function seenByClient(): Promise<readonly number[]> {
     WatcherEvent.write(writer, { type: 1, state: 3, path: "/a" });
   });
   fromServer(writer.take());
-  await expect.poll(() => seen).toContain(Xid.notification);
+  await eventually(() => expect(seen).toContain(Xid.notification));
   return seen.filter((xid) => xid !== Xid.ping && xid !== Xid.notification);
 }
 
@@ -195,9 +196,9 @@ test("closeSession() waits until the C client has sent all submitted requests", 
     isClosed = true;
   });
   send(5);
-  await expect.poll(types).toEqual([OpCode.exists]);
+  await eventually(() => expect(types()).toEqual([OpCode.exists]));
   send(6);
-  await expect.poll(types).toEqual([OpCode.exists, OpCode.exists, OpCode.closeSession]);
+  await eventually(() => expect(types()).toEqual([OpCode.exists, OpCode.exists, OpCode.closeSession]));
   respond(5, -101);
   respond(6, -101);
   expect(isClosed).toBe(false);
@@ -234,9 +235,9 @@ test("rearm() reports the response and withholds it from the C client", async ()
 test("the relay wakes the C client until it has sent all submitted requests", async () => {
   await open();
   expectCall();
-  await expect.poll(() => seen.length).toBeGreaterThan(2);
+  await eventually(() => expect(seen.length).toBeGreaterThan(2));
   send(5);
-  await expect.poll(types).toEqual([OpCode.exists]);
+  await eventually(() => expect(types()).toEqual([OpCode.exists]));
   expect(new Set(seen)).toEqual(new Set([Xid.ping]));
   // One wake-up may already be in flight.
   const sofar = seen.length;
@@ -257,7 +258,7 @@ test("a write that times out in the ensemble breaks the relay and does not confi
   const write: Operation = { op: "delete", path: "/a", version: -1 };
   expectCall(write);
   send(5, write);
-  await expect.poll(types).toEqual([OpCode.delete]);
+  await eventually(() => expect(types()).toEqual([OpCode.delete]));
   relay.ping();
   respond(Xid.ping, -7);
   respond(5, -7);
@@ -270,7 +271,7 @@ test("a response above 64 MiB rejects its read, and the relay continues after it
   const reject = vi.fn();
   relay.expect({ operation: exists, resolve() {}, reject });
   send(5);
-  await expect.poll(types).toEqual([OpCode.exists]);
+  await eventually(() => expect(types()).toEqual([OpCode.exists]));
   const huge = Buffer.alloc(4 + 2 ** 26 + 1);
   huge.writeInt32BE(huge.length - 4, 0);
   huge.writeInt32BE(5, 4);
@@ -291,7 +292,7 @@ test("dismissClient() sends a stray response and leaves closing the socket to th
   await open();
   relay.dismissClient(() => true);
   relay.destroy();
-  await expect.poll(() => seen).toEqual([1]);
+  await eventually(() => expect(seen).toEqual([1]));
   await new Promise((resolve) => client.write("discarded", resolve));
   expect(client.readableEnded).toBe(false);
   client.end();

@@ -6,6 +6,7 @@ import { Mutex } from "@quorate/lock";
 import { Queue } from "@quorate/sync";
 import type { EmbeddedServer } from "@quorate/testing";
 import { expect, test } from "vitest";
+import { eventually } from "../../../../test/support/eventually.ts";
 import { useClient } from "../../../../test/support/use-server.ts";
 import { type Called, call } from "../support/call.ts";
 
@@ -146,7 +147,7 @@ test.each([
   const args = line.split(" ");
   const path = args.find((word) => word.startsWith("/")) ?? "";
   // The producer deletes its marker when it has been idle for a moment.
-  await expect.poll(() => client.children("/queues/mail")).toEqual(["items"]);
+  await eventually(async () => expect(await client.children("/queues/mail")).toEqual(["items"]));
   const before = await client.exists(path);
   expect(await quorate(...args)).toMatchObject({ status, stderr: expect.stringContaining(message) });
   expect(await client.exists(path)).toEqual(before);

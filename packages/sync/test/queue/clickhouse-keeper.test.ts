@@ -181,7 +181,7 @@ test.each([1, 2, 3])("run() acks every confirmed put once while connections drop
   expect(acked.toSorted((a, b) => a - b)).toEqual([...handled].toSorted((a, b) => a - b));
   expect(rejected).toEqual([]);
   await expectEmpty(observer, path);
-  await expect.poll(() => server.leaks().ephemerals).toEqual([]);
+  await eventually(() => expect(server.leaks().ephemerals).toEqual([]));
   stop.abort();
   await Promise.all([running, tracking]);
 });

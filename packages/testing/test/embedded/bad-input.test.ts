@@ -2,6 +2,7 @@ import { type Client, connect } from "@quorate/core";
 import { OpCode, operations } from "@quorate/protocol";
 import fc from "fast-check";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { eventually } from "../../../../test/support/eventually.ts";
 import { EmbeddedServer, type EmbeddedServerOptions } from "../../src/index.ts";
 import { frameOf, open, RawConnection, RawSession } from "./support/raw-session.ts";
 
@@ -153,7 +154,7 @@ describe("slow readers", () => {
     const slow = await session(30_000);
     slow.socket.pause();
     for (let i = 0; i < 80; i++) slow.send(OpCode.getData, (w) => [w.string("/big"), w.boolean(false)]);
-    await expect.poll(() => server.stats.connections).toBe(2);
+    await eventually(() => expect(server.stats.connections).toBe(2));
     const before = process.memoryUsage().arrayBuffers;
     await new Promise((resolve) => setTimeout(resolve, 300));
     expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(50_000_000);
@@ -184,7 +185,7 @@ describe("slow readers", () => {
     const slow = await session(500);
     slow.socket.pause();
     for (let i = 0; i < 100; i++) slow.send(OpCode.getData, (w) => [w.string("/big"), w.boolean(false)]);
-    await expect.poll(() => server.stats.dropped["slow-reader"]).toBe(1);
+    await eventually(() => expect(server.stats.dropped["slow-reader"]).toBe(1));
     expect(server.leaks().sessions).not.toContain(slow.id);
   });
 });

@@ -1,6 +1,7 @@
 import { type Client, ConnectionLossError, connect, NotReadOnlyError, wireDriver } from "@quorate/core";
 import { ErrorCode, OpCode } from "@quorate/protocol";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { eventually } from "../../../../test/support/eventually.ts";
 import { EmbeddedServer, EmbeddedServerError, type TreeSnapshot } from "../../src/index.ts";
 import { RawSession } from "./support/raw-session.ts";
 
@@ -29,8 +30,8 @@ describe("expireSession", () => {
     const { session } = client;
     server.expireSession(session?.id ?? 0n);
     expect(server.leaks().ephemerals).toEqual([]);
-    await expect.poll(() => session?.signal.aborted).toBe(true);
-    await expect.poll(() => client.session?.id !== session?.id && client.state).toBe("connected");
+    await eventually(() => expect(session?.signal.aborted).toBe(true));
+    await eventually(() => expect(client.session?.id !== session?.id && client.state).toBe("connected"));
     expect(await client.exists("/e")).toBeUndefined();
   });
 
@@ -45,7 +46,7 @@ describe("dropConnections", () => {
     await client.create("/e", "", { mode: "ephemeral" });
     const { session } = client;
     server.dropConnections({ sessionId: session?.id ?? 0n });
-    await expect.poll(() => server.stats.dropped.lever).toBe(1);
+    await eventually(() => expect(server.stats.dropped.lever).toBe(1));
     expect((await client.get("/e")).stat.ephemeralOwner).toBe(session?.id);
     expect(client.session?.id).toBe(session?.id);
     server.dropConnections();
@@ -82,7 +83,7 @@ describe("freeze", () => {
     expect(server.stats.sessions).toBe(2);
     server.thaw();
     expect(server.leaks().sessions).toEqual([client.session?.id]);
-    await expect.poll(() => session?.signal.aborted).toBe(true);
+    await eventually(() => expect(session?.signal.aborted).toBe(true));
   });
 });
 
@@ -164,7 +165,7 @@ describe("delay", () => {
     const startedAt = performance.now();
     const order: string[] = [];
     const slow = client.create("/slow").then(() => order.push("slow"));
-    await expect.poll(() => server.stats.znodes).toBe(5);
+    await eventually(() => expect(server.stats.znodes).toBe(5));
     server.delay(0);
     const quick = client.exists("/slow").then(() => order.push("quick"));
     await Promise.all([slow, quick]);
@@ -236,7 +237,7 @@ describe("readOnly", () => {
     expect(server.leaks().sessions).not.toContain(local);
     await client.set("/a", "y");
     expect(client.session?.id).toBe(session?.id);
-    await expect.poll(() => reader.readOnly).toBe(false);
+    await eventually(() => expect(reader.readOnly).toBe(false));
     await reader.create("/b");
   });
 
@@ -248,7 +249,7 @@ describe("readOnly", () => {
     expect(server.leaks().sessions).toContain(other.id);
     server.readOnly(false);
     expect(server.leaks().sessions).toContain(other.id);
-    await expect.poll(() => server.leaks().sessions).not.toContain(other.id);
+    await eventually(() => expect(server.leaks().sessions).not.toContain(other.id));
   });
 });
 

@@ -1,5 +1,6 @@
 import { connect } from "@quorate/core";
 import { expect, it } from "vitest";
+import { eventually } from "../../../../test/support/eventually.ts";
 import { EmbeddedServer } from "../../src/index.ts";
 
 it("reapContainers() deletes containers that lost their last child, and expired TTL nodes", async () => {
@@ -15,9 +16,9 @@ it("reapContainers() deletes containers that lost their last child, and expired 
   await client.create("/parent", "", { ttlMs: 1 });
   await client.create("/parent/child");
   await client.create("/long", "", { ttlMs: 60_000 });
-  await expect
-    .poll(() => server.reapContainers() ?? server.snapshot().znodes.map(({ path }) => path))
-    .not.toContain("/short");
+  await eventually(() =>
+    expect(server.reapContainers() ?? server.snapshot().znodes.map(({ path }) => path)).not.toContain("/short"),
+  );
   const left = await client.children("/");
   expect([...left].sort()).toEqual(["fresh", "full", "long", "parent", "zookeeper"]);
   // As on a real server, containers and TTL nodes report no owner.
@@ -32,6 +33,6 @@ it("the server deletes an empty container automatically after containerCheckInte
   await client.create("/c", "", { mode: "container" });
   await client.create("/c/child");
   await client.delete("/c/child");
-  await expect.poll(() => client.exists("/c")).toBeUndefined();
+  await eventually(async () => expect(await client.exists("/c")).toBeUndefined());
   await client.close();
 });

@@ -1,6 +1,7 @@
 import { type Client, type ConnectOptions, connect, NodeExistsError, NoNodeError, wireDriver } from "@quorate/core";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { makeCertificates } from "../../../../test/support/certificates.ts";
+import { eventually } from "../../../../test/support/eventually.ts";
 import { EmbeddedServer, EmbeddedServerError } from "../../src/index.ts";
 import { RawConnection } from "./support/raw-session.ts";
 
@@ -129,7 +130,7 @@ describe("EmbeddedServer", () => {
     const server = await EmbeddedServer.start();
     const client = await connect(server.connectString, { sessionTimeoutMs: 4000 });
     await Promise.all([server.close(), server.close()]);
-    await expect.poll(() => client.state).not.toBe("connected");
+    await eventually(() => expect(client.state).not.toBe("connected"));
     await expect(server.restart()).rejects.toThrow(EmbeddedServerError);
     await client.close();
     const driver = wireDriver({ transport: server.transport });

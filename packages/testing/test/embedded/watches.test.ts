@@ -1,5 +1,6 @@
 import { OpCode, SetWatches2Request } from "@quorate/protocol";
 import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
+import { eventually } from "../../../../test/support/eventually.ts";
 import { EmbeddedServer } from "../../src/index.ts";
 import { open, RawSession } from "./support/raw-session.ts";
 
@@ -163,6 +164,6 @@ describe("watches", () => {
     await watcher.request("getChildren", { path: "/", watch: true });
     expect(server.leaks().watches).toContainEqual({ path: "/", sessionId: watcher.id });
     watcher.socket.destroy();
-    await expect.poll(() => server.leaks().watches).not.toContainEqual({ path: "/", sessionId: watcher.id });
+    await eventually(() => expect(server.leaks().watches).not.toContainEqual({ path: "/", sessionId: watcher.id }));
   });
 });

@@ -1,5 +1,6 @@
 import { OpCode, Writer as WireWriter, type Writer, writeRequest } from "@quorate/protocol";
 import { expect, test } from "vitest";
+import { eventually } from "../../../../test/support/eventually.ts";
 import { FaultProxy } from "../../src/proxy/fault-proxy.ts";
 import { fakeServer } from "./fake-server.ts";
 import { RawClient, session, wireRequests } from "./raw-client.ts";
@@ -62,7 +63,7 @@ test("dropReply({ skip }) counts matching requests across connections", async ()
   const drop = setup.proxy.dropReply({ op: "getData", skip: 2 });
   const client = setup.client();
   client.socket.write(session([get(1, "/a"), exists(2, "/a")]));
-  await expect.poll(() => client.replyXids).toEqual([1, 2]);
+  await eventually(() => expect(client.replyXids).toEqual([1, 2]));
   const next = setup.client();
   next.socket.write(session([get(1, "/a"), get(2, "/a"), get(3, "/a")]));
   await next.closed;
@@ -78,7 +79,7 @@ test("dropReply() drops only one reply, and the next connection is served", asyn
   await first.closed;
   const second = setup.client();
   second.socket.write(session([get(1, "/a")]));
-  await expect.poll(() => second.replyXids).toEqual([1]);
+  await eventually(() => expect(second.replyXids).toEqual([1]));
 });
 
 test("dropReply() without conditions does not match pings", async () => {
@@ -86,7 +87,7 @@ test("dropReply() without conditions does not match pings", async () => {
   const drop = setup.proxy.dropReply();
   const client = setup.client();
   client.socket.write(session([ping]));
-  await expect.poll(() => client.replyXids).toEqual([-2]);
+  await eventually(() => expect(client.replyXids).toEqual([-2]));
   client.socket.write(wireRequests([get(1, "/a")]));
   await client.closed;
   expect(drop.state).toBe("dropped");
@@ -114,7 +115,7 @@ test("a cancelled drop lets the reply through", async () => {
   drop.cancel();
   const client = setup.client();
   client.socket.write(session([get(1, "/a")]));
-  await expect.poll(() => client.replyXids).toEqual([1]);
+  await eventually(() => expect(client.replyXids).toEqual([1]));
   expect(await drop.settled).toBe("cancelled");
 });
 
@@ -124,10 +125,10 @@ test("dropReply() rearms if the connection ends before the server responds", asy
   setup.proxy.delayMs = 60_000;
   const first = setup.client();
   first.socket.write(session([get(1, "/a")]));
-  await expect.poll(() => drop.state).toBe("forwarded");
+  await eventually(() => expect(drop.state).toBe("forwarded"));
   setup.proxy.delayMs = 0;
   setup.proxy.cut();
-  await expect.poll(() => drop.state).toBe("armed");
+  await eventually(() => expect(drop.state).toBe("armed"));
   const second = setup.client();
   second.socket.write(session([get(1, "/a")]));
   await second.closed;
@@ -139,6 +140,6 @@ test("an armed drop that never matches does not affect traffic", async () => {
   setup.proxy.dropReply({ path: "/elsewhere" });
   const client = setup.client();
   client.socket.write(session([get(1, "/a"), get(2, "/b")]));
-  await expect.poll(() => client.replyXids).toEqual([1, 2]);
+  await eventually(() => expect(client.replyXids).toEqual([1, 2]));
   expect(setup.proxy.stats().requests).toBe(2);
 });

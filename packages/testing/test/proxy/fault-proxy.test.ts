@@ -1,5 +1,6 @@
 import { OpCode, type Writer, Xid } from "@quorate/protocol";
 import { afterEach, describe, expect, test } from "vitest";
+import { eventually } from "../../../../test/support/eventually.ts";
 import { FaultProxy, type FaultProxyOptions } from "../../src/proxy/fault-proxy.ts";
 import { type FakeServer, fakeServer, listen } from "./fake-server.ts";
 import { RawClient, session, wireRequests } from "./raw-client.ts";
@@ -41,7 +42,6 @@ const path =
 const get = (xid: number, of: string) => ({ xid, type: OpCode.getData, body: path(of) });
 const ping = { xid: Xid.ping, type: OpCode.ping };
 
-const eventually = (check: () => void): Promise<void> => expect.poll(() => (check(), true)).toBe(true);
 const quiet = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, 100));
 
 describe("FaultProxy forwarding", () => {
@@ -161,16 +161,14 @@ describe("FaultProxy forwarding", () => {
     one.socket.pause();
     // Kernel buffers absorb some data, but the sender must eventually stall.
     let before = -1;
-    await expect
-      .poll(
-        () => {
-          const isStill = sent === before;
-          before = sent;
-          return isStill;
-        },
-        { interval: 200 },
-      )
-      .toBe(true);
+    await eventually(
+      () => {
+        const isStill = sent === before;
+        before = sent;
+        return isStill;
+      },
+      { intervalMs: 200 },
+    );
     expect(sent).toBeLessThan(64 * 1024 * 1024);
     one.socket.destroy();
     await eventually(() => expect(proxy.stats().liveConnections).toBe(0));

@@ -1,4 +1,5 @@
 import { vi } from "vitest";
+import { eventually } from "../../../../../test/support/eventually.ts";
 import { silentLogger } from "../../../src/diagnostics/logger.ts";
 import type { Driver, DriverEvents, DriverOptions, DriverSession, ServerAddress } from "../../../src/driver/driver.ts";
 import type { RandomSource } from "../../../src/runtime/random.ts";
@@ -71,18 +72,14 @@ export function open(
   return { session: driver.open(options, events), events };
 }
 
-/** Polls with real timers until the condition is true, for about 5 s. */
-export async function until(condition: () => boolean, what: string = condition.toString()): Promise<void> {
-  for (let tries = 0; tries < 5000; tries++) {
-    if (condition()) return;
-    await new Promise((resolve) => setTimeout(resolve, 1));
-  }
-  throw new Error(`timed out waiting for: ${what}`);
+/** `eventually()` with an interval that is shorter than the timeouts and backoffs of these sessions. */
+export function until(condition: () => boolean): Promise<true> {
+  return eventually(condition, { intervalMs: 1 });
 }
 
 export async function openConnected(network: MemoryNetwork, overrides: Partial<DriverOptions> = {}): Promise<Opened> {
   const opened = open(network, overrides);
-  await until(() => opened.events.all("connected").length === 1, "connected");
+  await until(() => opened.events.all("connected").length === 1);
   return opened;
 }
 

@@ -1,5 +1,6 @@
 import type { LockContender } from "@quorate/lock";
 import { afterEach, expect, test, vi } from "vitest";
+import { eventually } from "../../../../../test/support/eventually.ts";
 import { Output } from "../../../src/cli/output.ts";
 import type { HeldLock } from "../../../src/commands/locks/held-locks.ts";
 import { watchLocks } from "../../../src/commands/locks/watch-locks.ts";
@@ -35,7 +36,7 @@ test("watchLocks() redraws the table in place on a terminal and leaves the last 
   const seen: (readonly string[])[] = [];
   async function* snapshots(): AsyncGenerator<readonly HeldLock[]> {
     yield [lock("/l", "anna", "boris"), lock("/l/below", "clara")];
-    await vi.waitUntil(() => terminal.lines.length > 1, 45_000);
+    await eventually(() => terminal.lines.length > 1);
     seen.push(terminal.lines);
     yield [lock("/l", "boris")];
   }

@@ -1,6 +1,7 @@
 import { type Client, connect } from "@quorate/core";
 import { EmbeddedServer } from "@quorate/testing";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi } from "vitest";
+import { eventually } from "../../../../../test/support/eventually.ts";
 import { commandGroups } from "../../../src/cli/command-table.ts";
 import { Output } from "../../../src/cli/output.ts";
 import { Interpreter } from "../../../src/commands/shell/interpreter.ts";
@@ -142,7 +143,7 @@ describe("when the shell's session expires", () => {
   const expireSession = async (): Promise<void> => {
     const before = losses;
     server.expireSession((await client.exists("/mine"))?.ephemeralOwner ?? 0n);
-    await expect.poll(() => losses > before).toBe(true);
+    await eventually(() => expect(losses > before).toBe(true));
   };
 
   test("the loss is reported once, and the next command opens a session without the addauth identities", async () => {
@@ -159,7 +160,7 @@ describe("when the shell's session expires", () => {
 
   test("the running command exits with status 6", async () => {
     const watching = shell.execute("watch /");
-    await expect.poll(() => output.includes("watching /")).toBe(true);
+    await eventually(() => expect(output.includes("watching /")).toBe(true));
     await expireSession();
     expect(await watching).toBe(6);
     expect(output).toContain("the session has expired");
@@ -169,9 +170,9 @@ describe("when the shell's session expires", () => {
     const shellClient = await shell.connected({ out: new Output(), signal: new AbortController().signal });
     server.freeze();
     server.dropConnections();
-    await expect.poll(() => shellClient.state !== "connected").toBe(true);
+    await eventually(() => expect(shellClient.state !== "connected").toBe(true));
     const creating = shell.execute("create -e /late");
-    await expect.poll(() => /retrying|waiting for a response/.test(output)).toBe(true);
+    await eventually(() => expect(/retrying|waiting for a response/.test(output)).toBe(true));
     server.expireSession(shellClient.session.id);
     server.thaw();
     expect(await creating).toBe(6);
