@@ -24,11 +24,11 @@ async function start(options: Partial<RegisterOptions> = {}) {
   const failOnce = async (): Promise<void> => {
     for (health.isPassing of [false, true]) await eventually(() => registration.isPresent === health.isPassing);
   };
-  /** Lets the operator drain the instance just before the registration's next write. */
-  const drainBefore = (op: "set" | "delete"): void => {
+  /** Lets the operator drain or enable the instance just before the registration's next write. */
+  const drainBefore = (op: "set" | "delete", enabled = false): void => {
     const { session } = client;
     vi.spyOn(session, op).mockImplementationOnce((async (...args: unknown[]) => {
-      await write(false);
+      await write(enabled);
       return Reflect.apply(session[op], session, args);
     }) as never);
   };
@@ -166,4 +166,11 @@ test("the write of another registration with the same id does not count as a dra
   await client.set(path(), JSON.stringify({ ...orders, enabled: false, registrationTimeUTC: 1 }));
   await registration.update({ port: 81 });
   expect(await stored()).toMatchObject({ enabled: true });
+});
+
+test("update() with a disabled copy of registration.instance overrides an Enable that races with it", async () => {
+  const { registration, stored, drainBefore } = await start({ enabled: false });
+  drainBefore("set", true);
+  await registration.update({ ...registration.instance, enabled: false });
+  expect(await stored()).toMatchObject({ enabled: false });
 });

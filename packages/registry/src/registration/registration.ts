@@ -168,8 +168,8 @@ export class Registration<Payload = unknown> implements AsyncDisposable {
       const message = "payload must keep Dubbo's @class, because Dubbo's Java consumers fail on any other entry";
       throw new InvalidArgumentError(message, { op: "update", path: before.path });
     }
-    // `{ ...registration.instance, payload }` must not undo an operator's change that has not been read yet.
-    const keepsEnabled = details.enabled === undefined || ("id" in details && changed.enabled === enabled);
+    // `{ ...registration.instance, payload }` must not undo an operator's drain that has not been read yet.
+    const keepsEnabled = details.enabled === undefined || ("id" in details && changed.enabled && enabled);
     const entry = this.#adapter.encode(changed, "update", keepsEnabled ? this.#node.data : undefined);
     const hadDefaultAddress = this.#hasDefaultAddress;
     this.#instance = changed;
