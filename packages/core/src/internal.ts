@@ -76,7 +76,6 @@ export {
   hasTimedOut,
   inheritRunTimeout,
   runWithTimeout,
-  timedViewOf,
   untilGraceEnds,
   viewWithin,
 } from "./recipe/lease/timed-run.ts";

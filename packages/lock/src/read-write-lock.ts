@@ -1,6 +1,5 @@
 import { type Client, type Lease, NoNodeError, QuorateError, type Session, type SuspendedPolicy } from "@quorate/core";
 import {
-  acquireWithin,
   checkOptions,
   checkSequence,
   confirmSession,
@@ -13,7 +12,6 @@ import {
   type OptionNames,
   onAbort,
   sharePosition,
-  timedViewOf,
   znodeExists,
 } from "@quorate/core/internal";
 import {
@@ -290,7 +288,7 @@ export class WriteLock extends ModeLock<WriteLease> {
       await lease.release();
       return reader;
     };
-    return Object.assign(lease, { downgrade: () => acquireWithin(timedViewOf(lease), downgrade) });
+    return Object.assign(lease, { downgrade });
   }
 }
 

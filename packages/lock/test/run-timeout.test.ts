@@ -2,7 +2,7 @@ import { type Client, InvalidArgumentError, type Lease } from "@quorate/core";
 import { describe, expect, it, vi } from "vitest";
 import { trackSettled } from "../../../test/support/fake/turns.ts";
 import type { ZnodeTree } from "../../../test/support/fake/znode-tree.ts";
-import { type Lock, MultiLock, Mutex, ReadWriteLock, runAsOwner, Semaphore } from "../src/index.ts";
+import { type Lock, MultiLock, Mutex, ReadWriteLock, runAsOwner, Semaphore, type WriteLease } from "../src/index.ts";
 import { acquired, type Contender, mutexOf, serveAll } from "./support/contender.ts";
 import { withThreeContenders } from "./support/three-contenders.ts";
 
@@ -345,3 +345,13 @@ it.each([
     expect(lease !== undefined).toBe(isFree);
   }),
 );
+
+it("the read lease of downgrade() also ends with runTimeoutMs if acquire() wraps the write lease", async () => {
+  const { write } = new ReadWriteLock(a.client, "/l");
+  const acquire = write.acquire.bind(write);
+  const get = (lease: Lease, key: PropertyKey) => Reflect.get(lease, key)?.bind?.(lease) ?? Reflect.get(lease, key);
+  write.acquire = async (options) => new Proxy<WriteLease>(await acquire(options), { get });
+  await start(write, (lease) => lease.downgrade().then(hang));
+  await advance(runTimeoutMs + graceMs());
+  expect(holders()).toEqual([]);
+});

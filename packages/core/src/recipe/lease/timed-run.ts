@@ -108,15 +108,10 @@ export function untilGraceEnds<T>(lease: Lease, running: Promise<T> | T): Promis
   return running;
 }
 
-/** The view through which a callback uses a granted lease, or that lease itself if it has no timeout. */
-export function timedViewOf(lease: Lease): Lease {
-  const view = timedViews.get(lease);
-  return view === undefined ? lease : timedViewOf(view);
-}
-
 /** Whether a `runTimeoutMs` under which a granted lease is used has passed. Its owner must not enter it again. */
 export function hasTimedOut(lease: Lease): boolean {
-  return timeoutsOf(timedViewOf(lease)).some(({ run }) => run.hasExpired());
+  const view = timedViews.get(lease);
+  return view === undefined ? timeoutsOf(lease).some(({ run }) => run.hasExpired()) : hasTimedOut(view);
 }
 
 type Timeouts = readonly { readonly run: TimedRun; readonly view: TimedLease }[];
@@ -212,6 +207,9 @@ class TimedLease extends LeaseView {
     }
     // A lock can add members to its leases, such as `fencingTokens`, and so can an application's subclass.
     for (const key of Object.keys(lease)) if (!(key in this)) Reflect.set(this, key, Reflect.get(lease, key));
+    const { downgrade } = lease as { readonly downgrade?: () => Promise<Lease> };
+    if (downgrade === undefined) return;
+    Object.assign(this, { downgrade: async () => new TimedLease(await this.guardCommit(downgrade), run, "nested") });
   }
 
   override get validUntil(): number {
