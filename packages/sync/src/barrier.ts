@@ -1,4 +1,4 @@
-import { type Client, NodeExistsError, NoNodeError, type Session } from "@quorate/core";
+import { type Client, NodeExistsError, type Session } from "@quorate/core";
 import {
   callOptionNames,
   catchNoAuth,
@@ -9,7 +9,13 @@ import {
   waitForDeletion,
   withCallerSignal,
 } from "@quorate/core/internal";
-import { type CallOptions, retryAcrossSessions, retryInSession, withDeadline } from "@quorate/core/recipe";
+import {
+  type CallOptions,
+  ignoreNoNode,
+  retryAcrossSessions,
+  retryInSession,
+  withDeadline,
+} from "@quorate/core/recipe";
 import { awaitSessionExpiry } from "./session-expiry.ts";
 import { SharedWait } from "./shared-wait.ts";
 import { WriteAttempts } from "./write-attempts.ts";
@@ -78,11 +84,7 @@ export class Barrier {
         czxid ??= stat.czxid;
         if (stat.czxid !== czxid) return;
       }
-      try {
-        await attempts.send(() => session.delete(this.path, inner));
-      } catch (error) {
-        if (!(error instanceof NoNodeError)) throw error;
-      }
+      await ignoreNoNode(attempts.send(() => session.delete(this.path, inner)));
     });
   }
 

@@ -1,7 +1,7 @@
 import { posix } from "node:path";
-import { type Client, NodeExistsError, NoNodeError, QuorateError, type Session } from "@quorate/core";
+import { type Client, NodeExistsError, QuorateError, type Session } from "@quorate/core";
 import { checkInteger, validatePath } from "@quorate/core/internal";
-import { type CallOptions, retryInSession, withDeadline } from "@quorate/core/recipe";
+import { type CallOptions, ignoreNoNode, retryInSession, withDeadline } from "@quorate/core/recipe";
 
 /**
  * A limit that is stored in a znode and can change at any time. The format is a big-endian int32, as in Curator's
@@ -58,17 +58,11 @@ export function withLimit(data: string, limit: number | SharedLimit, semaphorePa
 export async function readLimit(session: Session, limit: number | SharedLimit): Promise<number> {
   if (typeof limit === "number") return limit;
   const { path, initial = 0 } = limit;
-  try {
-    const { data } = await retryInSession(session, () => session.get(path));
-    if (data?.length !== 4) {
-      const message = `the limit at ${path} must be a 4-byte int32, got ${data?.length ?? 0} bytes`;
-      throw new BadLimitError(message, { op: "lock", path });
-    }
-    return Buffer.from(data).readInt32BE();
-  } catch (error) {
-    if (error instanceof NoNodeError) return initial;
-    throw error;
-  }
+  const node = await ignoreNoNode(retryInSession(session, () => session.get(path)));
+  if (node === undefined) return initial;
+  if (node.data?.length === 4) return Buffer.from(node.data).readInt32BE();
+  const message = `the limit at ${path} must be a 4-byte int32, got ${node.data?.length ?? 0} bytes`;
+  throw new BadLimitError(message, { op: "lock", path });
 }
 
 /** Writes a shared limit. Creates the znode and its parents if they are missing. */
@@ -79,13 +73,7 @@ export function writeLimit(client: Client, path: string, limit: number, options:
 }
 
 async function setOrCreate(client: Client, path: string, data: Uint8Array, options: CallOptions): Promise<void> {
-  for (;;) {
-    try {
-      await client.set(path, data, options);
-      return;
-    } catch (error) {
-      if (!(error instanceof NoNodeError)) throw error;
-    }
+  while ((await ignoreNoNode(client.set(path, data, options))) === undefined) {
     try {
       await client.create(path, data, { ...options, parents: true });
       return;

@@ -1,6 +1,6 @@
-import { type Client, type Created, NoNodeError, type Session, type Watch } from "@quorate/core";
+import { type Client, type Created, type Session, type Watch } from "@quorate/core";
 import { confirmSession, joinPath, LatestValue, linkSignals, nodeName, unlessAborted } from "@quorate/core/internal";
-import { deleteOwnNode, retryInSession, sortContenders } from "@quorate/core/recipe";
+import { deleteOwnNode, ignoreNoNode, retryInSession, sortContenders } from "@quorate/core/recipe";
 import { readLimit, type SharedLimit } from "./limit.ts";
 
 /** Curator's marker for a permit, which precedes the sequence number. */
@@ -32,11 +32,8 @@ export class Permits {
   /** Reads the permits and the limit. Both requests are sent synchronously. */
   async count(session: Session): Promise<PermitCount> {
     const { directory, limit } = this.#options;
-    const [names, limitNow] = await Promise.all([
-      retryInSession(session, () => session.children(directory)).catch((error: unknown) => {
-        if (error instanceof NoNodeError) return [];
-        throw error;
-      }),
+    const [names = [], limitNow] = await Promise.all([
+      ignoreNoNode(retryInSession(session, () => session.children(directory))),
       readLimit(session, limit),
     ]);
     return { names: sortContenders(names, permitMarker).map(({ name }) => name), limit: limitNow };

@@ -1,5 +1,6 @@
 import { ConfigWatcher } from "@quorate/config";
 import type { Client, ConnectOptions } from "@quorate/core";
+import { pause } from "@quorate/core/internal";
 import { Group } from "@quorate/liveness";
 import { type Service, ServiceRegistry } from "@quorate/registry";
 import type { Output } from "../../cli/output.ts";
@@ -61,15 +62,7 @@ export async function runScenario(options: ScenarioOptions): Promise<void> {
 
 /** Gives the user time to read the latest events. */
 async function pauseForReading(signal: AbortSignal): Promise<void> {
-  await new Promise<void>((resolve) => {
-    const end = (): void => {
-      clearTimeout(timer);
-      signal.removeEventListener("abort", end);
-      resolve();
-    };
-    const timer = setTimeout(end, readingMs);
-    signal.addEventListener("abort", end, { once: true });
-  });
+  await pause(readingMs, signal);
   signal.throwIfAborted();
 }
 

@@ -1,3 +1,4 @@
+import { pause } from "@quorate/core/internal";
 /**
  * A worker process of the demo. It uses all the demo's recipes concurrently, and exits on SIGTERM or when its parent
  * does.
@@ -35,7 +36,7 @@ async function contendForLock(client: Client, root: string): Promise<void> {
       await mutex.run(
         async ({ fencingToken, signal }) => {
           report({ type: "holding", token: fencingToken.toString() });
-          await pause(holdMs, signal);
+          await pause(holdMs, signal, shutdown.signal);
         },
         { signal: shutdown.signal },
       );
@@ -59,19 +60,6 @@ async function watchSettings(config: ConfigWatcher<DemoSettings>): Promise<void>
   for await (const { value, version } of config.watch({ signal: shutdown.signal })) {
     report({ type: "configured", greeting: value.greeting, version });
   }
-}
-
-/** Ends early, without an error, when `held` or `shutdown` aborts. */
-function pause(durationMs: number, held: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    const end = (): void => {
-      clearTimeout(timer);
-      for (const signal of [held, shutdown.signal]) signal.removeEventListener("abort", end);
-      resolve();
-    };
-    const timer = setTimeout(end, durationMs);
-    for (const signal of [held, shutdown.signal]) signal.addEventListener("abort", end, { once: true });
-  });
 }
 
 async function runWorker(setup: WorkerSetup): Promise<void> {
