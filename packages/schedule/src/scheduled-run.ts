@@ -1,5 +1,5 @@
 import type { Lease } from "@quorate/core";
-import { type NodeLease, onAbort, type RunTimeout, timers } from "@quorate/core/internal";
+import { BorrowedLease, type NodeLease, onAbort, type RunTimeout, timers } from "@quorate/core/internal";
 
 /** One run of a scheduled job, with the lease that entitles this process to execute it. */
 export interface ScheduledRun
@@ -69,7 +69,7 @@ export async function invoke(
     transaction() {
       observe();
       timeout?.assertNotExpired();
-      return lease.transaction();
+      return (timeout === undefined ? lease : new TimedCommits(lease, timeout)).transaction();
     },
   };
   const unsubscribe = onAbort(lease.signal, () => {
@@ -94,5 +94,20 @@ export function isCancellation(error: unknown, signal: AbortSignal): boolean {
     return error === signal.reason || cause === signal.reason || name === "AbortError" || name === "AbortedError";
   } catch {
     return false;
+  }
+}
+
+/** The lease outlasts the timeout, so the servers would accept a transaction that was started in time. */
+class TimedCommits extends BorrowedLease {
+  readonly #timeout: RunTimeout;
+
+  constructor(lease: Lease, timeout: RunTimeout) {
+    super(lease);
+    this.#timeout = timeout;
+  }
+
+  protected override async guardCommit<T>(commit: () => Promise<T>): Promise<T> {
+    this.#timeout.assertNotExpired();
+    return commit();
   }
 }

@@ -257,6 +257,17 @@ describe("runTimeoutMs", () => {
     expect(await historyOf(cluster)).toMatchObject([{ outcome: "failed", error }, { outcome: "done" }]);
   });
 
+  scenario("rejects the late commit of a transaction that was started in time", async (cluster, world) => {
+    let result: unknown;
+    cluster.start("a", options, async (run) => {
+      const transaction = run.transaction().create("/late");
+      await sleep(3_000);
+      result = await transaction.commit().catch((reason: unknown) => reason);
+    });
+    await world.run("15s");
+    expect(result).toMatchObject({ code: "TIMEOUT" });
+  });
+
   scenario("does not let the next run overlap a callback that stops late", async (cluster, world) => {
     for (const id of ["a", "b"]) {
       cluster.start(id, { ...options, onOverlap: "skip" }, () => sleep(cluster.runs.length === 1 ? 15_000 : 0));
