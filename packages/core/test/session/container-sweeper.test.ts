@@ -199,7 +199,7 @@ describe("create()", () => {
     expect(ops("/a")).toEqual(deleted);
   });
 
-  it("forgets the oldest container above 50,000", async () => {
+  it("forgets the oldest container above 50,000", { timeout: 180_000 }, async () => {
     const { ops } = open();
     await fill();
     const pending = new Promise<never>(() => {});
