@@ -55,6 +55,7 @@ const sharedEnsemble = "test/support/shared-ensemble.ts";
 const sharedEmbedded = "test/support/shared-embedded.ts";
 const build = "test/command/support/build.ts";
 const downloads = "test/runtimes/support/downloads.ts";
+const plainExports = "test/support/plain-exports.ts";
 /** Skips the tests that need a capability that the driver or the servers lack. */
 const capabilityRunner = "./test/support/by-driver/capability-runner.ts";
 
@@ -126,11 +127,12 @@ const projects: readonly Project[] = [
     name: "simulation",
     tier: "extended",
     include: ["test/simulation/**/*.test.ts"],
+    setupFiles: [plainExports],
     // The slowest test takes a tenth of this on a busy machine.
     testTimeout: 900_000,
     hookTimeout: 10_000,
   },
-  { name: "sweep", tier: "cluster", include: ["test/sweep/sweep.test.ts"], ...sweep({}) },
+  { name: "sweep", tier: "cluster", include: ["test/sweep/sweep.test.ts"], setupFiles: [plainExports], ...sweep({}) },
   { name: "sweep-quick", tier: "quick", include: ["test/sweep/*.test.ts"], ...sweep({ SWEEP: "quick" }) },
   { name: "simulated", tier: "quick", include: inVirtualTime, ...simulated() },
   // These servers have only one-shot watches.

@@ -3,6 +3,7 @@ import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promis
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
+import { toolOptions } from "../support/tool-options.ts";
 
 const run = promisify(execFile);
 
@@ -20,7 +21,7 @@ export async function runIn(
   command: string,
   ...args: readonly string[]
 ): Promise<string> {
-  const { NODE_OPTIONS: _, ...env } = { ...process.env, ...ofNpm, ...environment };
+  const env = { ...process.env, ...ofNpm, ...environment, NODE_OPTIONS: toolOptions };
   try {
     return (await run(command, args, { cwd, env, maxBuffer: 64 * 1024 * 1024 })).stdout;
   } catch (error) {

@@ -9,7 +9,7 @@ export interface Result {
 }
 
 export interface ProcessOptions {
-  /** Additional environment variables. Inherited variables that configure Quorate or colours are removed. */
+  /** Additional environment variables. Inherited variables that configure Quorate, colours or CAs are removed. */
   readonly env?: Readonly<Record<string, string>>;
   readonly input?: string | Uint8Array;
   /** Leaves stdin open for `type()`. */
@@ -25,9 +25,9 @@ export class RunningProcess implements AsyncDisposable {
   #stderr = "";
 
   constructor(program: string, args: readonly string[], { env = {}, input, isTypedTo, cwd }: ProcessOptions = {}) {
-    // The machine's own settings must not affect the program.
+    // The machine's own settings must not affect the program. Loading extra CAs also triples the start time of Node.js 20.
     const inherited = Object.entries(process.env).filter(
-      ([name]) => !/^(QUORATE_(?!TEST_RUN)|NO_COLOR|FORCE_COLOR)/.test(name),
+      ([name]) => !/^(QUORATE_(?!TEST_RUN)|NO_COLOR|FORCE_COLOR|NODE_EXTRA_CA_CERTS)/.test(name),
     );
     this.#child = spawn(program, args, {
       env: { ...Object.fromEntries(inherited), ...env },

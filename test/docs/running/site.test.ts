@@ -8,13 +8,15 @@ import { inflateSync } from "node:zlib";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { hasChromium, launchChromium } from "../../command/support/page.ts";
 import { eventually } from "../../support/eventually.ts";
+import { toolOptions } from "../../support/tool-options.ts";
 
 const site = mkdtempSync(join(tmpdir(), "quorate-site-"));
 /** The HTML of each page, by its path. */
 const pages = new Map<string, string>();
 
 beforeAll(async () => {
-  await promisify(execFile)("npm", ["run", "build", "--workspace", "docs", "--", "--out", site]);
+  const env = { ...process.env, NODE_OPTIONS: toolOptions };
+  await promisify(execFile)("npm", ["run", "build", "--workspace", "docs", "--", "--out", site], { env });
   for (const name of readdirSync(site, { recursive: true, encoding: "utf8" })) {
     if (name.endsWith(".html")) pages.set(join(site, name), readFileSync(join(site, name), "utf8"));
   }
