@@ -11,7 +11,7 @@ import { FakeLink, settle } from "../watch/fake-link.ts";
 import { sharedBy } from "./support.ts";
 
 /** Overrides the short timeout of the mutation tests. */
-const slow = { timeout: 180_000 };
+const longTimeout = { timeout: 180_000 };
 
 let hub: WatchHub;
 let link: FakeLink;
@@ -106,7 +106,7 @@ describe("openCache()", () => {
     expect([...(await opening).entries()].map(([path]) => path)).toEqual(["/r", "/r/a", "/r/b", "/r/b/c"]);
   });
 
-  it("keeps no more than 512 reads in flight", slow, async () => {
+  it("keeps no more than 512 reads in flight", longTimeout, async () => {
     const tree: Tree = { "/r": root };
     for (let i = 0; i < 1_000; i++) tree[`/r/${i}`] = tree[`/r/${i}/below`] = a;
     const opening = openCache(cacheReader(executor, sharedBy(hub)), "/r");
@@ -413,7 +413,7 @@ describe("a tree cache that ends", () => {
 });
 
 describe("changes()", () => {
-  it("merges unread changes beyond 1024, separately for each iterator", slow, async () => {
+  it("merges unread changes beyond 1024, separately for each iterator", longTimeout, async () => {
     const cache = await open({ "/r": root });
     const slow = cache.changes();
     for (let zxid = 2; zxid <= 1_200; zxid++) {
