@@ -98,9 +98,9 @@ class HoldMarker {
     } catch (error) {
       // The holder's znode is gone. Either an earlier try of this transaction deleted it, or the lock was lost and the
       // marker must stay to record that.
-      const isSessionOver = this.#session.signal.aborted || error instanceof SessionExpiredError;
-      if (isSessionOver || (error instanceof NoNodeError && error.index === 0)) return;
+      if (this.#session.signal.aborted || error instanceof SessionExpiredError) return;
       if (!(error instanceof NoNodeError)) throw error;
+      // Also if the znode is gone: the session learns that only from a plain delete, and needs it after a restore.
       await deleteOwnNode(this.#session, path);
     }
   }
