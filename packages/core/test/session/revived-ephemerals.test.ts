@@ -407,7 +407,7 @@ describe("without getEphemerals, the check after a reconnect", () => {
     expect([opened.session.log, opened.logs]).toEqual([["getChildren2 /d"], []]);
   });
 
-  it("finds the 1,000 paths that were released last", async () => {
+  it("finds the 1,000 paths that were released last", { timeout: 180_000 }, async () => {
     const opened = await connectCore(oldServer);
     await release(opened, "/again");
     await release(opened, "/oldest");

@@ -1,4 +1,3 @@
-import { pause } from "@quorate/core/internal";
 /**
  * A worker process of the demo. It uses all the demo's recipes concurrently, and exits on SIGTERM or when its parent
  * does.
@@ -6,6 +5,7 @@ import { pause } from "@quorate/core/internal";
 
 import { ConfigWatcher } from "@quorate/config";
 import { type Client, connect, LeaseLostError } from "@quorate/core";
+import { pause } from "@quorate/core/internal";
 import { LeaderLatch } from "@quorate/leader";
 import { Group } from "@quorate/liveness";
 import { Mutex } from "@quorate/lock";
