@@ -213,7 +213,8 @@ describe('Shards with onError: "restart"', () => {
     const member = await group.start("a", { count: 1, onError: "restart", callback });
     member.stop();
     await world.run("5s");
-    expect([calls, member.outcome, group.logs]).toEqual([1, "resolved", []]);
+    expect([calls, member.outcome]).toEqual([1, "resolved"]);
+    expect(group.logs).toMatchObject([{ message: expect.stringContaining("failed after it was asked to stop") }]);
   });
 
   scenario('rejects if run() overrides the option with "stop"', async (group) => {
