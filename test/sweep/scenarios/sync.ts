@@ -165,6 +165,7 @@ export const syncScenarios: readonly Scenario[] = [
   },
   {
     name: "IdGenerator",
+    restartsAfterRestore: true,
     hasAcl: true,
     start(scene) {
       const [mine, theirs] = pair(scene, (client) => new IdGenerator(client, "/ids", { blockSize: 2, acl: scene.acl }));

@@ -214,12 +214,13 @@ class Run implements Program {
     if (link.hasBlockedEventLoop) this.violations.unshift("a retry does not yield to the event loop");
     this.#checkIntact(server);
     await neighbour.close();
-    await this.#deleteUnproven(server, other, injections);
     const isClosed = stage.has("close");
-    await this.#awaitClean(server, {
-      ephemeral: mayKeep,
-      persistent: () => isClosed || revivesClosed || mayKeep(),
-    });
+    await this.#awaitClean(
+      server,
+      { ephemeral: mayKeep, persistent: () => isClosed || revivesClosed || mayKeep() },
+      // The client logs such a znode only when its cleanup reaches a server, which may be after the fault.
+      () => this.#deleteUnproven(server, other, injections),
+    );
     const revival = this.#warnings.find((message) => message.includes("has revived"));
     if (revival !== undefined && !stage.has("restore")) this.violations.push(`without a restore: ${revival}`);
     if (this.violations.length > 0) return;
@@ -232,7 +233,9 @@ class Run implements Program {
       await client.whenConnected();
       if (stage.has("read-only")) await poll(() => client.state === "connected" && !client.readOnly);
       this.#log(() => "ROUND 2");
-      await stage.play(() => round(2));
+      const restarts = scenario.restartsAfterRestore === true && stage.has("restore");
+      const second = restarts ? scenario.start(stage.scene) : round;
+      await stage.play(() => second(2));
       await this.#awaitClean(server, { ephemeral: () => false, persistent: mayKeep });
       await sleep(2_000);
       if (!(await poll(() => performance.now() - this.#lastRequestAt >= 2_000))) {
@@ -288,7 +291,11 @@ class Run implements Program {
   }
 
   /** Waits until no znode or watch remains, except for the kinds of znodes that are excused. */
-  async #awaitClean(server: EmbeddedServer, excused: Record<"ephemeral" | "persistent", () => boolean>): Promise<void> {
+  async #awaitClean(
+    server: EmbeddedServer,
+    excused: Record<"ephemeral" | "persistent", () => boolean>,
+    beforeEachCheck?: () => Promise<void>,
+  ): Promise<void> {
     const { deletes } = this.#case.scenario;
     const { keepsWatches = false } = variants[this.#case.variant];
     const remains = (): string[] => {
@@ -302,6 +309,10 @@ class Run implements Program {
         ...(keepsWatches ? [] : watched).map(({ path }) => `watch ${path}`),
       ];
     };
-    if (!(await poll(() => remains().length === 0))) this.violations.push(`remains: ${remains().join(", ")}`);
+    const isClean = await poll(async () => {
+      await beforeEachCheck?.();
+      return remains().length === 0;
+    });
+    if (!isClean) this.violations.push(`remains: ${remains().join(", ")}`);
   }
 }

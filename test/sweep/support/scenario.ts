@@ -23,6 +23,8 @@ export interface Scenario {
   readonly keeps?: RegExp;
   /** Whether the round's expectations hold after a restore, because the recipe writes its znode again. */
   readonly survivesRestore?: boolean;
+  /** Whether the manual requires a restart of the processes after a restore. Round 2 then uses new objects. */
+  readonly restartsAfterRestore?: boolean;
   /** How long a timer that does not keep the process alive may outlast `client.close()`. Default: 0. */
   readonly lingersMs?: number;
   /**

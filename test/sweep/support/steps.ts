@@ -1,4 +1,5 @@
 import type { Client, Lease } from "@quorate/core";
+import { ignoreNoNode } from "@quorate/core/recipe";
 import type { Call, Scene } from "./scenario.ts";
 import { sleep } from "./virtual-time.ts";
 
@@ -40,8 +41,8 @@ export function holdUnderFault({ client, work }: Scene): Promise<void> {
 
 /** A znode's data, or undefined if the znode does not exist. */
 export async function textAt(client: Client, path: string): Promise<string | undefined> {
-  if ((await client.exists(path)) === undefined) return undefined;
-  return textOf((await client.get(path)).data);
+  const znode = await ignoreNoNode(client.get(path));
+  return znode && textOf(znode.data);
 }
 
 export function textOf(data: Uint8Array | null | undefined): string {
