@@ -28,7 +28,7 @@ afterAll(async () => {
  * Runs three processes with long holds, injects these faults into the mutex holder, and returns the violations by rule.
  */
 async function findings(
-  options: Pick<RoundOptions, "recipes" | "minimums">,
+  options: Pick<RoundOptions, "recipes" | "minimums" | "until">,
   faults: readonly ContenderFault[],
 ): Promise<Readonly<Partial<Record<RuleName, readonly string[]>>>> {
   seed++;
@@ -67,7 +67,12 @@ describe("when holders lose their sessions, the checker", () => {
   });
 
   test("detects a lock that does not check the owner of its znode", async () => {
-    const found = await mutexAs("no-ownership-check", ["early-loss"], 3);
+    // The bug shows only if the holder finds its old znode before the servers remove it, so a fault can miss it.
+    const until: RoundOptions["until"] = (history) => {
+      const rules = check(history).map(({ rule }) => rule);
+      return rules.includes("exclusion") && rules.includes("tokens");
+    };
+    const found = await findings({ recipes: { mutex: "no-ownership-check" }, minimums: {}, until }, ["early-loss"]);
     expect(found.exclusion).toContainEqual(expect.stringMatching(/^mutex: held concurrently at zxid /));
     expect(found.tokens).toContainEqual(expect.stringMatching(/ has the token of /));
   });

@@ -4,7 +4,7 @@ import type { ZooKeeperEnsemble } from "@quorate/testing";
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from "vitest";
 import { faultFree, startEnsemble } from "../support/ensembles.ts";
 import { eventually } from "../support/eventually.ts";
-import { eventsOf } from "./support/recorders.ts";
+import { eventsOf, statesOf } from "./support/recorders.ts";
 import { Routes } from "./support/routes.ts";
 import { allCaughtUp, memberOf } from "./support/server-view.ts";
 
@@ -61,7 +61,10 @@ async function watchesAtServer(): Promise<number> {
   return Number(/^Total watches:(\d+)$/m.exec(reported)?.[1]);
 }
 
-/** Disconnects the client while `during` runs. Returns the connections and bytes that the reconnect needed. */
+/**
+ * Disconnects the client while `during` runs. Returns how often it connected afterwards, and the bytes that it sent. The
+ * proxies' count of connections can be higher, because the client dials a second server while the first is slow.
+ */
 async function whileDisconnected(
   during: () => Promise<void>,
 ): Promise<{ readonly connections: number; readonly bytes: number }> {
@@ -71,13 +74,15 @@ async function whileDisconnected(
   await eventually(() => client.state === "suspended");
   await during();
   await allCaughtUp(ensemble);
-  const before = { connections: routes.connections, bytes: routes.requestBytes };
+  const bytesBefore = routes.requestBytes;
+  const states = statesOf(client);
   routes.mode = "pass";
   await eventually(() => client.state === "connected");
   // This sync completes after all watches are rearmed.
   await client.sync(root);
   expect(client.session.id).toBe(id);
-  return { connections: routes.connections - before.connections, bytes: routes.requestBytes - before.bytes };
+  const connections = states.filter((state) => state === "connected").length;
+  return { connections, bytes: routes.requestBytes - bytesBefore };
 }
 
 test("10,000 one-shot watches survive a reconnect and report the changes that they missed", async () => {

@@ -37,10 +37,13 @@ async function inTrace<T>(name: string, callback: () => Promise<T>): Promise<T> 
   }
 }
 
-/** The requests so far. `in` is undefined outside the application's traces. */
+/**
+ * The requests so far. `in` is undefined outside the application's traces. It omits those of an earlier test's closed
+ * client, whose queue still tries to delete its marker a moment later.
+ */
 function requests(): { op: string; path: unknown; in: string | undefined; links: (string | undefined)[] }[] {
   return exported.spans
-    .filter(({ attributes }) => "db.operation.name" in attributes)
+    .filter(({ attributes }) => "db.operation.name" in attributes && attributes["error.type"] !== "CLOSED")
     .map((span) => ({
       op: span.name,
       path: span.attributes["quorate.znode.path"],

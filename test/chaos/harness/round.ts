@@ -23,6 +23,8 @@ export interface RoundOptions {
   readonly faultMs: number;
   readonly extraMs?: number;
   readonly minimums: Minimums;
+  /** A further minimum. It receives the contenders' logs so far, without the servers' data. */
+  readonly until?: (history: History) => boolean;
   /** The local directory for the logs. It is created if it is missing. */
   readonly directory: string;
   readonly processes?: number;
@@ -80,7 +82,7 @@ async function injectFaults(
   options: RoundOptions,
   faults: Partial<Record<Fault, number>>,
 ): Promise<void> {
-  const { schedule, faultMs, extraMs = 240_000, minimums, log = () => {}, signal } = options;
+  const { schedule, faultMs, extraMs = 240_000, minimums, until = () => true, log = () => {}, signal } = options;
   const over = new AbortController();
   const off = onAbort(signal, () => over.abort());
   const beganAt = performance.now();
@@ -103,7 +105,10 @@ async function injectFaults(
     runLane(schedule.members, (step) => injectMemberFault(arena.ensemble, step, over.signal)),
     ...schedule.contenders.map((lane) => runLane(lane, (step) => injectContenderFault(arena, step, over.signal))),
   ];
-  const isEnough = (): boolean => lacking(coverageOf(historyOf(arena, [], [], []), faults), minimums).length === 0;
+  const isEnough = (): boolean => {
+    const history = historyOf(arena, [], [], []);
+    return lacking(coverageOf(history, faults), minimums).length === 0 && until(history);
+  };
   const watch = async (): Promise<void> => {
     await pause(faultMs, over.signal);
     while (!over.signal.aborted && elapsed() < faultMs + extraMs && !isEnough()) await pause(1_000, over.signal);
