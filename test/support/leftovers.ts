@@ -26,6 +26,13 @@ export async function childServers(): Promise<readonly string[]> {
   return servers;
 }
 
+/** The processes that were started with this `NAME=value` in their environment. */
+export async function processesWith(variable: string): Promise<readonly string[]> {
+  const pids = (await readdir("/proc")).filter((name) => /^\d+$/.test(name));
+  const environments = await Promise.all(pids.map((pid) => read(`/proc/${pid}/environ`)));
+  return pids.filter((_, index) => environments[index]?.split("\0").includes(variable));
+}
+
 /** Returns an empty string if the process has exited meanwhile. */
 async function read(path: string): Promise<string> {
   try {

@@ -37,6 +37,8 @@ export interface StartMemberOptions {
  * to wait until the ensemble has recovered. They throw InvalidArgumentError for an unknown id, and EnsembleError if
  * Docker or the operating system reports an error.
  *
+ * If the process or thread that started the ensemble ends without `close()`, a watchdog process removes the servers.
+ *
  * @example
  * ```ts
  * await using ensemble = await ZooKeeperEnsemble.start({ nodes: 3 });

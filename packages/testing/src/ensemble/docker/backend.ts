@@ -4,6 +4,7 @@ import type { Backend } from "../backend.ts";
 import { exitedError, losingSide } from "../backend.ts";
 import { extraFiles, jvmOptions, type MemberLayout, ownHost, type PeerAddress, zooCfg } from "../member-files.ts";
 import { defaultSecurePort, type EnsemblePlan, type MemberPlan } from "../options.ts";
+import { Watchdog } from "../watchdog.ts";
 import { DockerMember, logsOf } from "./member.ts";
 import { DockerNetworks, PublishedContainer, publishedAt } from "./networks.ts";
 
@@ -36,7 +37,15 @@ export async function startDockerBackend(plan: EnsemblePlan): Promise<Backend> {
   const client = await getContainerRuntimeClient();
   const ensembleId = randomUuid();
   const labels = { ...plan.labels, [ensembleLabel]: ensembleId };
-  const dispose = (): Promise<void> => removeLabelled(client, `${ensembleLabel}=${ensembleId}`);
+  const label = `${ensembleLabel}=${ensembleId}`;
+  const watchdog = new Watchdog(removeLeftovers, label);
+  const dispose = async (): Promise<void> => {
+    try {
+      await removeLabelled(client, label);
+    } finally {
+      await watchdog.dismiss();
+    }
+  };
   try {
     const networks = await DockerNetworks.create(client, ensembleId, labels);
     const address = await publishedAt(client);
@@ -194,4 +203,23 @@ export async function removeLabelled(client: ContainerRuntimeClient, label: stri
   await Promise.all(containers.map(({ Id }) => dockerode.getContainer(Id).remove({ force: true, v: true })));
   const networks = await dockerode.listNetworks({ filters });
   await Promise.all(networks.map(({ Id }) => dockerode.getNetwork(Id).remove()));
+}
+
+/**
+ * Runs in the watchdog: see `CleanUp`. Testcontainers' own reaper may be disabled, and otherwise waits for all processes
+ * that share it.
+ */
+async function removeLeftovers(load: NodeJS.Require, label: string): Promise<void> {
+  const testcontainers = load("testcontainers") as typeof import("testcontainers");
+  const { dockerode } = (await testcontainers.getContainerRuntimeClient()).container;
+  const filters = { label: [label] };
+  // Docker may still be creating a container for the owner, so look until two passes in a row find nothing.
+  for (let pass = 0, emptyPasses = 0; pass < 30 && emptyPasses < 2; pass++) {
+    const containers = await dockerode.listContainers({ all: true, filters });
+    await Promise.allSettled(containers.map(({ Id }) => dockerode.getContainer(Id).remove({ force: true, v: true })));
+    const networks = await dockerode.listNetworks({ filters });
+    await Promise.allSettled(networks.map(({ Id }) => dockerode.getNetwork(Id).remove()));
+    emptyPasses = containers.length + networks.length === 0 ? emptyPasses + 1 : 0;
+    await new Promise((resolve) => setTimeout(resolve, 1_000));
+  }
 }

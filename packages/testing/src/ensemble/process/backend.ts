@@ -6,6 +6,7 @@ import type { Backend } from "../backend.ts";
 import { PortReservation } from "../free-ports.ts";
 import { extraFiles, jvmOptions, loopback, type MemberLayout, type PeerAddress, zooCfg } from "../member-files.ts";
 import type { EnsemblePlan, MemberPlan } from "../options.ts";
+import { Watchdog } from "../watchdog.ts";
 import type { JavaRuntime } from "./java-runtime.ts";
 import { type ProcessCommand, ProcessMember } from "./member.ts";
 import { PeerLinks, type PeerPorts } from "./peer-links.ts";
@@ -28,10 +29,12 @@ class ProcessBackend implements Backend {
   readonly members = new Map<number, ProcessMember>();
   readonly #directory: string;
   readonly #ports = new PortReservation();
+  readonly #watchdog: Watchdog<Leftovers>;
   #links: PeerLinks | undefined;
 
   constructor(directory: string) {
     this.#directory = directory;
+    this.#watchdog = new Watchdog(removeLeftovers, this.#leftovers);
   }
 
   async start(plan: EnsemblePlan, runtime: JavaRuntime): Promise<void> {
@@ -55,10 +58,18 @@ class ProcessBackend implements Backend {
   }
 
   async dispose(): Promise<void> {
-    await Promise.all([...this.members.values()].map((member) => member.kill()));
-    await this.#links?.close();
-    await this.#ports[Symbol.asyncDispose]();
-    await rm(this.#directory, { recursive: true, force: true });
+    try {
+      await Promise.all([...this.members.values()].map((member) => member.kill()));
+      await this.#links?.close();
+      await this.#ports[Symbol.asyncDispose]();
+      await rm(this.#directory, { recursive: true, force: true });
+    } finally {
+      await this.#watchdog.dismiss();
+    }
+  }
+
+  get #leftovers(): Leftovers {
+    return { directory: this.#directory, pids: [...this.members.values()].flatMap(({ pid }) => pid ?? []) };
   }
 
   async #prepare(
@@ -95,7 +106,8 @@ class ProcessBackend implements Backend {
       logFile: join(home, "log"),
     });
     const ports = { client: clientPort, secure: securePort };
-    this.members.set(member.id, new ProcessMember(member.id, runtime, commandBy, ports));
+    const onPidChange = (): void => this.#watchdog.update(this.#leftovers);
+    this.members.set(member.id, new ProcessMember(member.id, runtime, commandBy, ports, onPidChange));
   }
 
   /** The ensemble, as this member sees it. */
@@ -105,6 +117,25 @@ class ProcessBackend implements Backend {
       return { id, role, host: loopback, ...ports };
     });
   }
+}
+
+interface Leftovers {
+  readonly directory: string;
+  /** Only running members, because the system reuses the pid of a process that has exited. */
+  readonly pids: readonly number[];
+}
+
+/** Runs in the watchdog: see `CleanUp`. */
+async function removeLeftovers(load: NodeJS.Require, { directory, pids }: Leftovers): Promise<void> {
+  for (const pid of pids) {
+    try {
+      process.kill(pid, "SIGKILL");
+    } catch {
+      // The signal that ended the owner has ended this member too.
+    }
+  }
+  const files = load("node:fs/promises") as typeof import("node:fs/promises");
+  await files.rm(directory, { recursive: true, force: true, maxRetries: 10 });
 }
 
 /** Reconfiguration distributes the members' real addresses, and quorum TLS does not work through the proxies. */

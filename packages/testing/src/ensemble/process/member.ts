@@ -1,7 +1,6 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, openSync } from "node:fs";
 import { readFile } from "node:fs/promises";
-import { runInThisContext } from "node:vm";
 import { realTimers } from "@quorate/core/internal";
 import { EnsembleError } from "../../errors.ts";
 import type { ProxyTarget } from "../../proxy/proxied-connection.ts";
@@ -24,20 +23,6 @@ interface Running {
   readonly exited: Promise<void>;
 }
 
-const live = new Set<ChildProcess>();
-let isWatchingExit = false;
-
-/** Kills the server if this process exits in the middle of a test, so that it is not orphaned. */
-function endWithThisProcess(child: ChildProcess): void {
-  live.add(child);
-  if (isWatchingExit) return;
-  isWatchingExit = true;
-  // Jest gives its tests a copy of `process`, which emits no events.
-  (runInThisContext("process") as NodeJS.Process).once("exit", () => {
-    for (const left of live) left.kill("SIGKILL");
-  });
-}
-
 /** @throws EnsembleError on Windows, which has no SIGSTOP */
 export function assertCanPause(memberId: number): void {
   if (process.platform !== "win32") return;
@@ -50,6 +35,7 @@ export class ProcessMember implements BackendMember {
   readonly #commandBy: (runtime: JavaRuntime) => ProcessCommand;
   #command: ProcessCommand;
   readonly #ports: Readonly<Record<ClientPort, number>>;
+  readonly #onPidChange: () => void;
   #running: Running | undefined;
 
   constructor(
@@ -57,11 +43,18 @@ export class ProcessMember implements BackendMember {
     runtime: JavaRuntime,
     commandBy: (runtime: JavaRuntime) => ProcessCommand,
     ports: Readonly<Record<ClientPort, number>>,
+    onPidChange: () => void,
   ) {
     this.#id = id;
     this.#commandBy = commandBy;
     this.#command = commandBy(runtime);
     this.#ports = ports;
+    this.#onPidChange = onPidChange;
+  }
+
+  /** Undefined while the member is down. */
+  get pid(): number | undefined {
+    return this.#running?.child.pid;
   }
 
   async address(port: ClientPort): Promise<ProxyTarget> {
@@ -79,17 +72,17 @@ export class ProcessMember implements BackendMember {
     const log = openSync(logFile, "a");
     const child = spawn(program, args, { stdio: ["ignore", log, log] });
     closeSync(log);
-    endWithThisProcess(child);
     const exited = new Promise<void>((resolve) => {
       const onEnd = (): void => {
-        live.delete(child);
         if (this.#running?.child === child) this.#running = undefined;
+        this.#onPidChange();
         resolve();
       };
       child.once("exit", onEnd);
       child.once("error", onEnd);
     });
     this.#running = { child, exited };
+    this.#onPidChange();
   }
 
   async stop(): Promise<void> {

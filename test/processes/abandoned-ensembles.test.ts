@@ -1,0 +1,65 @@
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtemp, readdir, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import type { EnsembleProvider } from "@quorate/testing";
+import { expect, onTestFinished, test } from "vitest";
+import { eventually } from "../support/eventually.ts";
+import { dockerLeftovers, processesWith } from "../support/leftovers.ts";
+import { providersHere } from "../support/providers.ts";
+
+const providers = await providersHere();
+
+type Ending = "a test's timeout" | "a hook's timeout" | "Ctrl-C" | "SIGKILL" | "SIGKILL of the process group";
+
+const cases: readonly (readonly [Ending, EnsembleProvider, pool: string])[] = [
+  ["a test's timeout", "process", "forks"],
+  ["a hook's timeout", "process", "threads"],
+  ["Ctrl-C", "process", "forks"],
+  ["SIGKILL", "process", "threads"],
+  ["SIGKILL of the process group", "process", "forks"],
+  ["a test's timeout", "docker", "threads"],
+  ["SIGKILL of the process group", "docker", "forks"],
+];
+
+test.for(cases.filter(([, provider]) => providers.includes(provider)))(
+  "%s leaves nothing of an ensemble (provider %s, pool %s)",
+  async ([ending, provider, pool]) => {
+    const directory = await mkdtemp(join(tmpdir(), "quorate-abandoned-"));
+    const labels = { "org.quorate.run": process.env["QUORATE_TEST_RUN"] ?? "none", "org.quorate.test": directory };
+    const env = {
+      ...process.env,
+      TMPDIR: directory,
+      TESTCONTAINERS_RYUK_DISABLED: "true",
+      ENSEMBLE: JSON.stringify({ nodes: 1, provider, labels }),
+      HANGS_IN: /(test|hook)'s timeout/.exec(ending)?.[1],
+    };
+    const root = join(import.meta.dirname, "abandoning");
+    const args = ["node_modules/vitest/vitest.mjs", "run", "--root", root, "--pool", pool, "--no-cache"];
+    const vitest = spawn(process.execPath, args, { env, detached: true, stdio: ["ignore", "pipe", "ignore"] });
+    const exited = once(vitest, "exit");
+    const { pid = Number.NaN } = vitest;
+    // Every descendant inherits the variable, even the watchdog.
+    const descendants = (): Promise<readonly string[]> => processesWith(`TMPDIR=${directory}`);
+    onTestFinished(async () => {
+      for (const left of await descendants()) process.kill(Number(left), "SIGKILL");
+      await rm(directory, { recursive: true, force: true, maxRetries: 5 });
+    });
+    let output = "";
+    vitest.stdout.on("data", (text) => (output += String(text)));
+    await eventually(() => output.includes("the ensemble has started"));
+
+    if (ending === "Ctrl-C") process.kill(-pid, "SIGINT");
+    else if (ending === "SIGKILL") process.kill(pid, "SIGKILL");
+    else if (ending === "SIGKILL of the process group") process.kill(-pid, "SIGKILL");
+    await exited;
+
+    await eventually(async () => {
+      expect(await descendants()).toEqual([]);
+      return true;
+    });
+    expect((await readdir(directory)).filter((name) => name.startsWith("quorate-ensemble-"))).toEqual([]);
+    if (provider === "docker") expect(await dockerLeftovers(`org.quorate.test=${directory}`)).toEqual([]);
+  },
+);
