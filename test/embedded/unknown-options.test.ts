@@ -218,3 +218,20 @@ test("sync() and countDown() use the inherited signal of an AbortController", as
   const latch = new CountDownLatch(client, path, { count: 1 });
   await expect(latch.countDown(controller)).rejects.toMatchObject({ code: "ABORTED" });
 });
+
+test.each([{ closeOnExit: true }, { minDurationMs: 5 }, { concurrency: 2 }, { lockDelayMs: 5 }])(
+  "the client's own operations ignore %o in shared options",
+  async (other) => {
+    await client.create("/shared-options", "", { ...other, timeoutMs: 60_000 });
+    expect(await client.exists("/shared-options", { ...other, timeoutMs: 60_000 })).toBeDefined();
+    await client.delete("/shared-options", { ...other, timeoutMs: 60_000 });
+  },
+);
+
+test.each([{ lockDelayMs: 5 }, { reentrant: true }, { onSuspended: "abort" }])(
+  "acquire() rejects the constructor's option %o",
+  async (misplaced) => {
+    const acquiring = new Mutex(client, path).acquire({ ...misplaced, timeoutMs: 60_000 });
+    await expect(acquiring).rejects.toMatchObject({ code: "INVALID_ARGUMENT" });
+  },
+);

@@ -41,3 +41,18 @@ test("the TimeoutError names an unreadable holder by its znode's path", async ()
   const { message } = (await failureOf(new Mutex(one, path).acquire({ timeoutMs: 50 }))) as Error;
   expect(message).toMatch(/ is held by \/\S+-lock-\d{10} \(no read permission\)$/);
 });
+
+test.each(kinds)("the TimeoutError of %s says if the holder is the same client", async (kind, of) => {
+  await using _lease = await of(one, "holder").acquire();
+  const { message } = (await failureOf(of(one, "waiter").acquire({ timeoutMs: 50 }))) as Error;
+  expect(message).toContain("The holder is this client: a nested call waits for its own caller");
+  expect(message.includes("reentrant: true")).toBe(kind === "a mutex" || kind === "a multi-lock");
+});
+
+test.each([{}, { handOffs: 4 }])("a nested run() of a mutex with %o names the option reentrant", async (options) => {
+  const mutex = new Mutex(one, path, options);
+  await expect(mutex.run(() => mutex.run(() => {}, { timeoutMs: 50 }))).rejects.toMatchObject({
+    code: "TIMEOUT",
+    message: expect.stringMatching(/The holder is this client: .* reentrant: true$/),
+  });
+});

@@ -36,8 +36,9 @@ const exempt = {
   ],
   isNotPublic: [
     /^(Mutex|MultiLock|Semaphore)\.(take|tryTake)$/,
-    /^((Dubbo)?Registration\.open|LeasedItem\.(deliver|deadLetterInvalid|failedCall|timeOut))$/,
+    /^((Dubbo)?Registration\.open|LeasedItem\.(deliver|deadLetterInvalid|failedCall|leaseOf|timeOut))$/,
   ],
+  isReExportedFromCore: [/^Client\./],
   isDeprecatedAndOnlyDelegates: [/^(StripedLock\.\w+|FailedItems\.putBack|LeasedItem\.setAside)$/],
 };
 

@@ -87,11 +87,13 @@ export class ConfigWatcher<Value = unknown, Input = Value> extends ConfigReader<
     path: string,
     options: WatcherOptions & WithSchema<Schema>,
   ): Promise<ConfigWatcher<StandardSchemaV1.InferOutput<Schema>, StandardSchemaV1.InferInput<Schema>>>;
-  static open<C extends CodecName | Codec<never> | Codec = "json">(
+  // TypeScript 7 reports only the error of the last overload. If that one forbade a schema, the schema would be blamed for
+  // every mistake in the options.
+  static open<C extends CodecName | Codec<never> | Codec = "json", Schema extends StandardSchemaV1 = never>(
     client: Client,
     path: string,
-    options?: WatcherOptions<C> & WithoutSchema<CodecValue<C>>,
-  ): Promise<ConfigWatcher<CodecValue<C>>>;
+    options?: WatcherOptions<C> & (WithoutSchema<CodecValue<C>> | WithSchema<Schema>),
+  ): Promise<ConfigWatcher<[Schema] extends [never] ? CodecValue<C> : unknown>>;
   static async open(
     client: Client,
     path: string,

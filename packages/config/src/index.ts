@@ -1,3 +1,4 @@
+export { type Acl, type CallOptions, Client } from "@quorate/core";
 export type { Codec, InvalidReason, ValueIssue as ConfigIssue } from "@quorate/core/internal";
 export type { CodecName, CodecValue } from "./codecs.ts";
 export { codecNamed } from "./codecs.ts";

@@ -66,6 +66,7 @@ export {
   replacedNode,
 } from "./recipe/keep-alive/health-check.ts";
 export { type AbsenceReason, type KeepMode, keepOptions, type NodeState } from "./recipe/keep-alive/options.ts";
+export { warnIfUncommitted } from "./recipe/lease/fenced-transaction.ts";
 export { type SuspendedPolicy, suspendedPolicy } from "./recipe/lease/lease.ts";
 export { LeaseLoss } from "./recipe/lease/lease-loss.ts";
 export { BorrowedLease, LeaseView } from "./recipe/lease/lease-view.ts";
@@ -119,7 +120,7 @@ export { type BuiltInCodecName, type Codec, type CodecValue, codecOf, type Loade
 export { assertDepth, DecodedSize, sizes, slotBytes, valueLimits } from "./value/decoded-size.ts";
 export { type DecodeResult, type EncodedValue, exceededLimit, Format } from "./value/format.ts";
 export { decompress } from "./value/gzip.ts";
-export { formatIssue, type Invalid, type InvalidReason, type ValueIssue } from "./value/issues.ts";
+export { formatInvalid, formatIssue, type Invalid, type InvalidReason, type ValueIssue } from "./value/issues.ts";
 export { findJsonIssue } from "./value/json-issue.ts";
 export { parseJson } from "./value/parse-json.ts";
 export { isRoundedInteger, roundedKeys, roundingRemedy, warnOfRounding } from "./value/rounded-integers.ts";

@@ -1,3 +1,11 @@
+export {
+  type CallOptions,
+  Client,
+  type Data,
+  type Lease,
+  type LeaseTransaction,
+  type SuspendedPolicy,
+} from "@quorate/core";
 export { LeaderLatch, type LeaderLatchOptions } from "./leader-latch.ts";
 export type { Leader, Participant } from "./participants.ts";
 export { decodeProclamation, type Term } from "./term.ts";

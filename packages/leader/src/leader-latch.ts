@@ -25,6 +25,7 @@ import {
   suspendedPolicy,
   validatePath,
   waitForCallback,
+  warnIfUncommitted,
 } from "@quorate/core/internal";
 import { type CallOptions, type WaitQueue, withDeadline } from "@quorate/core/recipe";
 import { type Campaign, winElection } from "./campaign.ts";
@@ -250,7 +251,12 @@ export class LeaderLatch {
       const abandoned = new Promise<void>((resolve) => {
         abandon = resolve;
       });
-      const running = (async () => callback(term))().catch((error: unknown) => {
+      const call = async (): Promise<T> => {
+        const result = await callback(term);
+        warnIfUncommitted(term, this.#subject, this.#client);
+        return result;
+      };
+      const running = call().catch((error: unknown) => {
         if (!term.isLost) throw error;
         logLateError(error, term.signal, this.#subject, this.#client.logger);
       });

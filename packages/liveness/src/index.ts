@@ -1,3 +1,4 @@
+export { type Acl, type CallOptions, Client, type Data, type Stat } from "@quorate/core";
 export {
   type AbsenceReason,
   type HealthCheck,

@@ -140,21 +140,24 @@ function parseIdentity(data: Uint8Array | null): Pick<LockContender, "id" | "hos
 }
 
 /**
- * Describes the holder of one of these queues for an error message. Returns undefined if there is no holder or the
- * lookup times out.
+ * Describes the holder of one of these queues for an error message, preferably one of this client. Returns undefined if
+ * there is no holder or the lookup times out.
  */
 export async function describeHolder(
   client: Client,
   queues: readonly WaitQueue[],
   timeoutMs: number,
-): Promise<string | undefined> {
+): Promise<{ readonly text: string; readonly isOwn: boolean } | undefined> {
   const descriptions = queues.map(async (queue) => {
     const context = { op: "holder", path: queue.directory };
     const holder = await withDeadline({ timeoutMs }, context, () => sharedHolderLookup(client, queue, timeoutMs));
-    return holder && `${queue.directory} is held by ${describeContender(holder)}`;
+    if (holder === undefined) return undefined;
+    const text = `${queue.directory} is held by ${describeContender(holder)}`;
+    return { text, isOwn: holder.sessionId === client.session.id };
   });
-  const found = await Promise.allSettled(descriptions);
-  return found.flatMap((each) => (each.status === "fulfilled" && each.value) || [])[0];
+  const results = await Promise.allSettled(descriptions);
+  const found = results.flatMap((each) => (each.status === "fulfilled" && each.value) || []);
+  return found.find(({ isOwn }) => isOwn) ?? found[0];
 }
 
 /** The lookups in flight, by client and wait queue. */

@@ -1,3 +1,4 @@
+export { type CallOptions, Client, type Lease, type LeaseTransaction, type SuspendedPolicy } from "@quorate/core";
 export { contenderOf, type LockContender, revokeMessage } from "./contender.ts";
 export * from "./deprecated.ts";
 export type { Lock, LockOptions, LockRunOptions } from "./lock.ts";

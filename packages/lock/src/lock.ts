@@ -26,6 +26,7 @@ import {
   validatePath,
   type WaitTrace,
   waitChannel,
+  warnIfUncommitted,
 } from "@quorate/core/internal";
 import { type CallOptions, type WaitQueue, withDeadline } from "@quorate/core/recipe";
 import { describeHolder } from "./contender.ts";
@@ -62,6 +63,7 @@ export abstract class Lock<Options extends CallOptions = CallOptions, Held exten
   /** Identifies the lock on the diagnostics channels. */
   protected readonly resource: LeasedResource;
   readonly #optionNames: OptionNames<Options>;
+  readonly #subject: string;
 
   /**
    * @param optionNames the options that `acquire()` accepts
@@ -76,6 +78,7 @@ export abstract class Lock<Options extends CallOptions = CallOptions, Held exten
     this.onSuspended = suspendedPolicy(options.onSuspended, { op: "lock", path });
     this.resource = { kind, path };
     this.#optionNames = optionNames;
+    this.#subject = `${kind} ${path}`;
   }
 
   /**
@@ -150,6 +153,7 @@ export abstract class Lock<Options extends CallOptions = CallOptions, Held exten
     }
     try {
       const result = await untilGraceEnds(lease, callback(lease));
+      warnIfUncommitted(lease, this.#subject, this.client);
       lease.assertHeld();
       return result;
     } finally {
@@ -182,7 +186,9 @@ export abstract class Lock<Options extends CallOptions = CallOptions, Held exten
       const holder = remainingMs > 0 ? await describeHolder(this.client, this.lines, remainingMs) : undefined;
       if (holder === undefined) throw error;
       const { op, path, outcome } = error;
-      throw new TimeoutError(`${error.message}; ${holder}`, { op, path, outcome });
+      const remedy = this.resource.kind === "lock" ? ", unless both use the same Mutex with reentrant: true" : "";
+      const hint = holder.isOwn ? `. The holder is this client: a nested call waits for its own caller${remedy}` : "";
+      throw new TimeoutError(`${error.message}; ${holder.text}${hint}`, { op, path, outcome });
     });
   }
 }

@@ -1,4 +1,13 @@
-export type { HealthCheck, HealthCheckOptions, HealthCheckResult, NodeState } from "@quorate/core/internal";
+export { type Acl, type CallOptions, Client, type Logger, type RandomSource } from "@quorate/core";
+export type {
+  AbsenceReason,
+  HealthCheck,
+  HealthCheckOptions,
+  HealthCheckResult,
+  InvalidReason,
+  NodeState,
+  ValueIssue,
+} from "@quorate/core/internal";
 export type { CallOutcome, EjectionPolicy } from "./balancing/ejection.ts";
 export type { Criterion, FilterCriteria, InstanceFilter } from "./balancing/filter.ts";
 export type { PickOptions } from "./balancing/picker.ts";

@@ -239,7 +239,7 @@ export class Participant {
     const timeout = runTimeoutMs === undefined ? undefined : new RunTimeout(runTimeoutMs, lease.signal, path);
     const job = new RunningJob(drainOf(this.#job.client));
     const details = { at: run.at, triggered: run.trigger !== undefined };
-    const running = invoke((scheduled) => job.run(callback, scheduled), lease, details, timeout);
+    const running = invoke(this.#job, (scheduled) => job.run(callback, scheduled), lease, details, timeout);
     await Promise.race([running, timeout?.expired ?? running]);
     job.end();
     timeout?.stop();

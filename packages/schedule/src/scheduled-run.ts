@@ -1,5 +1,12 @@
-import type { Lease } from "@quorate/core";
-import { BorrowedLease, type NodeLease, onAbort, type RunTimeout, timers } from "@quorate/core/internal";
+import type { Client, Lease } from "@quorate/core";
+import {
+  BorrowedLease,
+  type NodeLease,
+  onAbort,
+  type RunTimeout,
+  timers,
+  warnIfUncommitted,
+} from "@quorate/core/internal";
 
 /** One run of a scheduled job, with the lease that entitles this process to execute it. */
 export interface ScheduledRun
@@ -33,6 +40,7 @@ export interface CallbackResult {
 
 /** Calls the callback for one run. Never rejects. */
 export async function invoke(
+  { client, path }: { readonly client: Client; readonly path: string },
   callback: (run: ScheduledRun) => unknown,
   lease: NodeLease,
   { at, triggered }: { readonly at: Date; readonly triggered: boolean },
@@ -49,6 +57,8 @@ export async function invoke(
     isObserved = true;
     check();
   };
+  // The lease may serve several runs, so each run starts its transactions through a view of its own.
+  const view = timeout === undefined ? new BorrowedLease(lease) : new TimedCommits(lease, timeout);
   const run: ScheduledRun = {
     at,
     triggered,
@@ -69,7 +79,7 @@ export async function invoke(
     transaction() {
       observe();
       timeout?.assertNotExpired();
-      return (timeout === undefined ? lease : new TimedCommits(lease, timeout)).transaction();
+      return view.transaction();
     },
   };
   const unsubscribe = onAbort(lease.signal, () => {
@@ -78,6 +88,7 @@ export async function invoke(
   let failure: CallbackResult["failure"];
   try {
     await callback(run);
+    warnIfUncommitted(view, `schedule ${path}`, client);
   } catch (error) {
     failure = { error };
   }

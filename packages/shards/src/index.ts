@@ -1,3 +1,11 @@
+export {
+  type Backoff,
+  type CallOptions,
+  Client,
+  type Lease,
+  type LeaseTransaction,
+  type SuspendedPolicy,
+} from "@quorate/core";
 export * from "./deprecated.ts";
 export type { ShardsOptions, ShardsRecoveryOptions, ShardsRunOptions } from "./options.ts";
 export { type Ownership, readOwnership, type ShardOwner, watchOwnership } from "./owners.ts";

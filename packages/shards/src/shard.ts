@@ -11,6 +11,7 @@ import {
   timers,
   untilAborted,
   waitForCallback,
+  warnIfUncommitted,
 } from "@quorate/core/internal";
 import { acquireLease, retryTransient, type WaitQueue } from "@quorate/core/recipe";
 
@@ -120,12 +121,12 @@ async function acquireShard(job: Job, session: Session, id: number, stop: AbortS
 
 /** Runs the callback, and resolves when the lease must be released. */
 async function runCallback(job: Job, shard: HeldShard): Promise<void> {
-  const { client, path, callback, restartBackoff, drainTimeoutMs, onFailure } = job;
+  const { client, path, restartBackoff, drainTimeoutMs, onFailure } = job;
   const subject = `shard ${shard.id} of ${path}`;
   const ended = new AbortController();
   const run = async (): Promise<void> => {
     try {
-      await (restartBackoff === undefined ? callback(shard) : runWithRestarts(job, shard, restartBackoff));
+      await (restartBackoff === undefined ? callOnce(job, shard) : runWithRestarts(job, shard, restartBackoff));
     } catch (error) {
       if (shard.isHeld && !shard.signal.aborted) onFailure(error);
       else logLateError(error, shard.signal, subject, client.logger);
@@ -138,23 +139,25 @@ async function runCallback(job: Job, shard: HeldShard): Promise<void> {
   await waitForCallback({ ended: ended.signal, drainTimeoutMs, subject, logger: client.logger, ref: true });
 }
 
+async function callOnce({ client, path, callback }: Job, shard: HeldShard): Promise<void> {
+  await callback(shard);
+  warnIfUncommitted(shard, `shard ${shard.id} of ${path}`, client);
+}
+
 /**
  * Calls the callback again after each failure, until it returns or the shard's signal aborts. The member holds the
  * lease throughout: another member would most likely fail in the same way.
  *
  * @throws an error that the callback threw after the shard's signal had aborted
  */
-async function runWithRestarts(
-  { client, path, callback }: Job,
-  shard: HeldShard,
-  backoff: BackoffOptions,
-): Promise<void> {
+async function runWithRestarts(job: Job, shard: HeldShard, backoff: BackoffOptions): Promise<void> {
+  const { client, path } = job;
   for (let failures = 0; !shard.signal.aborted; failures++) {
     const failed = new AbortController();
     const attempt = shard.until(failed.signal);
     const startedAt = timers.performance.now();
     try {
-      await callback(attempt);
+      await callOnce(job, attempt);
       return;
     } catch (error) {
       if (shard.signal.aborted) throw error;

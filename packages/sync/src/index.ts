@@ -1,3 +1,15 @@
+export {
+  type Acl,
+  type Backoff,
+  type CallOptions,
+  Client,
+  type CreateNodeOptions,
+  type Data,
+  type Lease,
+  type LeaseTransaction,
+  type SuspendedPolicy,
+} from "@quorate/core";
+export type { BuiltInCodecName, Codec, InvalidReason, ValueIssue } from "@quorate/core/internal";
 export { AtomicCounter, type CompareAndSetResult, type CounterOptions } from "./atomic-counter.ts";
 export { Barrier } from "./barrier.ts";
 export {

@@ -1,4 +1,4 @@
-import { isRoundedInteger } from "@quorate/core/internal";
+import { isRoundedInteger, TextError } from "@quorate/core/internal";
 import type { CST, Document, ParsedNode } from "yaml";
 import { assertExpandable, boundedTokens } from "../limits/yaml.ts";
 import { lineBegin } from "./splices.ts";
@@ -122,7 +122,7 @@ function collectionAt(text: string, node: ParsedNode, kind: "map" | "list", chil
  */
 const reading = { logLevel: "error", merge: true, uniqueKeys: false } as const;
 
-/** @throws LimitError; a syntax error with its position */
+/** @throws TextError; a syntax error with its position */
 function yamlDocument(yaml: Yaml, text: string, keepSourceTokens = true): Document.Parsed {
   // A lone CR ends a line in YAML, but the library treats it as text. A comment would then swallow the rest of the
   // document.
@@ -134,19 +134,26 @@ function yamlDocument(yaml: Yaml, text: string, keepSourceTokens = true): Docume
   });
   const [error] = document.errors;
   if (error !== undefined) throw errorAt(text, error.pos[0], error.code, error.message);
-  if (second !== undefined) throw errorAt(text, second.range[0], "MULTIPLE_DOCS", "unexpected second document");
+  if (second !== undefined) {
+    const { line } = positionAt(text, second.range[0]);
+    throw new TextError(`has several YAML documents, but must have one: the second starts at line ${line}`);
+  }
   assertUniqueKeys(yaml, document, ({ range: [start] }) => errorAt(text, start, "DUPLICATE_KEY", "duplicate key"));
   return document;
 }
 
 /** Has the `code` and `linePos` of the library's own errors. */
 function errorAt(text: string, offset: number, code: string, message: string): Error {
+  const { line, col } = positionAt(text, offset);
+  return Object.assign(new Error(`${message} at line ${line}, column ${col}`), { code, linePos: [{ line, col }] });
+}
+
+function positionAt(text: string, offset: number): { readonly line: number; readonly col: number } {
   let [line, lineStart] = [1, 0];
   for (const lineEnd = /\r\n?|\n/g; lineEnd.test(text) && lineEnd.lastIndex <= offset; line++) {
     lineStart = lineEnd.lastIndex;
   }
-  const col = offset - lineStart + 1;
-  return Object.assign(new Error(`${message} at line ${line}, column ${col}`), { code, linePos: [{ line, col }] });
+  return { line, col: offset - lineStart + 1 };
 }
 
 /** Works on bytes: `replaceAll()` needs memory for each of millions of matches. */

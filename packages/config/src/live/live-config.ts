@@ -4,6 +4,7 @@ import {
   clampDelay,
   type DecodeResult,
   ErrorCode,
+  formatInvalid,
   type Invalid,
   LatestValue,
   type LoadedCodec,
@@ -202,7 +203,7 @@ export class LiveConfig<Value, From extends Origin & { readonly version?: number
           ? publishable(reading.value, state.from)
           : reading;
     if (version?.kind !== "invalid") return version?.value;
-    this.#snapshotFile?.report(`is ignored: ${version.issues[0]?.message}`);
+    this.#snapshotFile?.report(formatInvalid("is ignored: its value is invalid", version));
     return undefined;
   }
 

@@ -39,6 +39,24 @@ describe("named codecs", () => {
     expect(await (await format(codec)).read(Buffer.from(text))).toEqual({ kind: "value", value });
   });
 
+  test.each([
+    ["a: 1\n---\nb: hunter2\n", 2],
+    ["---\r\na: 1\r\n...\r\n---\r\nb: hunter2\r\n", 4],
+    ["a: hunter2\n---\n", 2],
+  ])("yaml names the cause if %j has several documents", async (text, line) => {
+    const message = `has several YAML documents, but must have one: the second starts at line ${line}`;
+    expect(await (await format("yaml")).read(Buffer.from(text))).toMatchObject({ issues: [{ message }] });
+  });
+
+  test.each([
+    ["undecodable", [], "is not valid JSON", "config /a is not valid JSON"],
+    ["undecodable", ["db"], "is not valid JSON", "config /a is invalid: db: is not valid JSON"],
+    ["schema", [], "Expected object", "config /a is invalid: Expected object"],
+  ] as const)("the error for an issue of the kind %s at %j is one sentence", (reason, path, message, expected) => {
+    const invalid = { reason, issues: [{ message, path }], version: 0, mzxid: 1n };
+    expect(new ConfigInvalidError("config /a is invalid", invalid).message).toBe(expected);
+  });
+
   test.each<[CodecName, string]>([
     ["json", '{"a": hunter2}'],
     ["yaml", "a: [hunter2\nb: 1"],

@@ -2,7 +2,7 @@ import { types } from "node:util";
 import type { CallTarget } from "../errors/client-errors.ts";
 import { InvalidArgumentError } from "../errors/client-errors.ts";
 import { describeValue, typeOf } from "./describe-value.ts";
-import { ignorableOptions, safetyOptions } from "./foreign-options.ts";
+import { ignorableOptions, mayIgnore, safetyOptions } from "./foreign-options.ts";
 import { checkInteger, invalidArgument } from "./ranges.ts";
 
 /** The options that a call accepts. Created by {@link defineOptions} or {@link defineCallOptions}. */
@@ -89,9 +89,8 @@ export function checkObject(options: unknown, context: CallTarget): void {
 
 function checkForeign(options: object, name: string, known: OptionNames<object>, context: CallTarget): void {
   if ((options as Fields)[name] === undefined) return;
-  const safety = safetyOptions.get(name);
-  if (safety === undefined && !Object.hasOwn(options, name)) return;
-  const isIgnorable = ignorableOptions.has(name) || safety?.isIrrelevantTo(context.op) || wasUsed(options, name);
+  if (!safetyOptions.has(name) && !Object.hasOwn(options, name)) return;
+  const isIgnorable = mayIgnore(context.op, name) || wasUsed(options, name);
   if (isIgnorable && known.isShared && (known === callOptionNames || hasSignalOrTimeout(options, known))) return;
   throw unknownOption(name, known, context);
 }

@@ -1,13 +1,14 @@
 /**
  * Which options of other calls a call may ignore. Programs often pass one options object to several calls for its
  * `signal` and `timeoutMs`. The lists are fixed, so validation does not depend on which packages a program imports.
+ * `test/docs/running/public-api.test.ts` fails if an option is in none of them.
  */
 
 /** Options that any call can ignore without harm. */
 export const ignorableOptions: ReadonlySet<string> = words(`
   signal timeoutMs
   connectTimeoutMs sessionTimeoutMs operationTimeoutMs attemptTimeoutMs sessionMarginMs waitForSession tls auth readOnly followEnsemble retry
-  maxRequestBytes driver logger random
+  maxRequestBytes driver logger random closeOnExit minDurationMs
   parents recursive data maxDepth watchAt unreadable bufferSize joining leaving members check intervalMs
   owner onRevoke permits graceMs priority delayMs limit
   codec schema default snapshotFile snapshotAfterMs history author path allowChanges after
@@ -15,6 +16,26 @@ export const ignorableOptions: ReadonlySet<string> = words(`
   suffix names keyOf isFailure attempts dispatcher
   nodes observers provider tickTimeMs initLimit syncLimit image zookeeperHome config systemProperties files labels startTimeoutMs
 `);
+
+/**
+ * Options that only the client's own operations ignore. On a recipe's call, such an option is probably misplaced:
+ * `mutex.run(callback, { timeoutMs, lockDelayMs })` would run without the delay, which is an option of the constructor.
+ */
+const recipeOptions = words(`
+  onSuspended drainTimeoutMs reentrant handOffs lockDelayMs extraLockPatterns admit stripes
+  basePath onInvalid key scheme variables application applicationsPath by group protocol tag methods weight parameters
+  cron timeZone every catchUp onOverlap onInterrupted historyLimit maxReruns count onError backoff rebalanceDelayMs
+  initial layout promoteAfter lockPath blockSize maxItems maxAttempts concurrency itemTimeoutMs reason countAttempt
+  overdueAfterMs stalledAfterMs blockedAfterMs unownedAfterMs
+  listen host minSessionTimeoutMs maxSessionTimeoutMs containerCheckIntervalMs saslUsers requireSasl keeper digestAlgorithm superDigest
+  handshakeTimeoutMs enforceQuota maxQueuedBytes shared firstPort target dialRetryMs parse rewrite
+`);
+
+/** Whether the call with this `op` may ignore another call's option. */
+export function mayIgnore(op: string, name: string): boolean {
+  if (recipeOptions.has(name)) return plainReads.has(op) || plainWrites.has(op);
+  return ignorableOptions.has(name) || safetyOptions.get(name)?.isIrrelevantTo(op) === true;
+}
 
 /**
  * An option that requests a condition or a protection. A call that does not support it rejects it, unless it is
@@ -35,9 +56,11 @@ export interface SafetyOption {
   readonly isCondition?: true;
 }
 
+const plainReads = words("get exists children getAcl ephemerals countDescendants whoAmI sync whenConnected");
+
 /** Calls that store nothing for their caller. */
 const reads = words(`
-  get exists children getAcl ephemerals countDescendants whoAmI sync whenConnected addAuth ensembleConfig states watch cache changes open close
+  ${[...plainReads].join(" ")} addAuth ensembleConfig states watch cache changes open close
   holder queue leader participants observe members owners watchAlive history next services discover waitFor count isSet wait size stats list
   inspect updates tree znode search configVersions ready
 `);

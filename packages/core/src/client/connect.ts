@@ -55,7 +55,7 @@ export async function connect(servers: string | readonly string[], options: Conn
     const attempts = attemptsOf(opened.client, error as Error);
     await opened.client?.close();
     const tried = attempts.map(({ server, cause }) => `${server} (${cause.message})`).join(", ");
-    const reason = messageOf(error);
+    const reason = messageOf(error).replace(/^connect: /, "");
     throw new ConnectError(`failed to connect: ${reason}${tried === "" ? "" : `; tried ${tried}`}`, {
       op: "connect",
       attempts,

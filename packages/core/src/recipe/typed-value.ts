@@ -7,7 +7,7 @@ import type { Outcome } from "../errors/client-errors.ts";
 import { NoNodeError } from "../errors/server-errors.ts";
 import type { Znode } from "../operations/znode-types.ts";
 import type { EncodedValue, Format } from "../value/format.ts";
-import { formatIssue, type Invalid, type InvalidReason, type ValueIssue } from "../value/issues.ts";
+import { formatInvalid, type Invalid, type InvalidReason, type ValueIssue } from "../value/issues.ts";
 import { AttemptQueue } from "./attempt-queue.ts";
 import { type CompareAndSetOptions, compareAndSet, conflictBackoffMs } from "./compare-and-set.ts";
 
@@ -181,8 +181,7 @@ export abstract class InvalidValueError extends QuorateError {
 
   constructor(about: string, details: Partial<InvalidValueDetails> = {}) {
     const { reason = "undecodable", issues = [] } = details;
-    const problems = issues.map(formatIssue).join("; ");
-    super(problems === "" ? about : `${about}: ${problems}`, details);
+    super(formatInvalid(about, { reason, issues }), details);
     this.reason = reason;
     this.issues = issues;
   }

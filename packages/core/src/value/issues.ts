@@ -25,6 +25,17 @@ export function formatIssue({ path, message }: ValueIssue): string {
   return path.length === 0 ? message : `${path.map(String).join(".")}: ${message}`;
 }
 
+/**
+ * Appends the issues to a summary such as "the value is invalid". A codec's issue for the whole value is a predicate,
+ * so it replaces that of the summary: "the value is not valid JSON".
+ */
+export function formatInvalid(summary: string, { reason, issues }: Omit<Invalid, "kind">): string {
+  const problems = issues.map(formatIssue).join("; ");
+  const isPredicate = reason !== "schema" && issues.length === 1 && issues[0]?.path.length === 0;
+  if (isPredicate && summary.endsWith(" is invalid")) return summary.replace(/is invalid$/, () => problems);
+  return problems === "" ? summary : `${summary}: ${problems}`;
+}
+
 /** An issue as Standard Schema defines it. */
 export interface SchemaIssue {
   readonly message: string;

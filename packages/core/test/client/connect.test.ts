@@ -80,6 +80,7 @@ describe("connect()", () => {
       ],
     });
     expect(error.message).toContain("[::2]:2182 (connect: timed out after 1000 ms)");
+    expect(error.message).toMatch(/^failed to connect: timed out after 1000 ms; tried /);
 
     const again = rejection(connect("zk1", { driver, connectTimeoutMs: 1_000 }));
     await flushMicrotasks();
@@ -97,6 +98,7 @@ describe("connect()", () => {
     controller.abort("enough");
     const error = await connecting;
     expect(error).toMatchObject({ code: "CONNECT", attempts: [], cause: { code: "ABORTED", cause: "enough" } });
+    expect(error.message).toBe("failed to connect: aborted by the caller's signal");
     const again = await rejection(connect("zk1", { driver, signal: controller.signal }));
     expect(again).toMatchObject({ code: "CONNECT", cause: { code: "ABORTED" } });
     expect(driver.sessions.map(({ closeCalls }) => closeCalls > 0)).toEqual([true]);

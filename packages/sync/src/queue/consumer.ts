@@ -1,5 +1,5 @@
 import { type Client, NoAuthError, systemRandom } from "@quorate/core";
-import type { Format } from "@quorate/core/internal";
+import type { Format, Invalid } from "@quorate/core/internal";
 import { retryAcrossSessions, retryInSession } from "@quorate/core/recipe";
 import { type Claim, EphemeralClaim, type ReadItem } from "./claim.ts";
 import type { ClaimBatchers } from "./claim-batcher.ts";
@@ -14,6 +14,8 @@ import type { QueueSettings } from "./options.ts";
 import { LeasedItem } from "./queue-item.ts";
 import { type RenewalObserver, RenewedClaim } from "./renewed-claim.ts";
 import { isUnmovable, type Requeuer, unmovableMs } from "./requeuer.ts";
+
+const emptyItem: Invalid = { kind: "invalid", reason: "undecodable", issues: [{ message: "is empty", path: [] }] };
 
 /** The objects that all consumers of one Queue share. */
 export interface ConsumerParts<Value> {
@@ -154,9 +156,9 @@ export class Consumer<Value> {
     const [{ logger }, { maxAttempts, onSuspended }, queue] = [client, settings, layout.root];
     const item = new LeasedItem({ maxAttempts, onSuspended, read, claim, value, queue, logger, requeuer, onEnd });
     if (decoded.kind === "value") return item;
-    const issues = decoded.kind === "invalid" ? decoded.issues : [{ message: "is empty", path: [] }];
-    logger.warn(`queue ${queue}: dead-lettering item ${item.id}, which is invalid`, { issues });
-    await LeasedItem.deadLetterInvalid(item, issues);
+    const invalid = decoded.kind === "invalid" ? decoded : emptyItem;
+    logger.warn(`queue ${queue}: dead-lettering item ${item.id}, which is invalid`, { issues: invalid.issues });
+    await LeasedItem.deadLetterInvalid(item, invalid);
     return undefined;
   }
 

@@ -10,6 +10,8 @@ import {
   checkOptions,
   defineCallOptions,
   defineOptions,
+  formatIssue,
+  type Invalid,
   invalidArgument,
   isPromise,
   NodeLease,
@@ -117,11 +119,6 @@ export interface LeasedItemOptions<Value> {
   readonly requeuer: Requeuer;
   /** Called when this process no longer holds the item, with the time for which it should skip the item, if any. */
   readonly onEnd: (skipMs?: number) => void;
-}
-
-interface Issue {
-  readonly message: string;
-  readonly path: readonly PropertyKey[];
 }
 
 /** A call of `ack()` or `deadLetter()` in a callback of `run()`. It records whether the callback handles the result. */
@@ -234,18 +231,20 @@ export class LeasedItem<Value> implements QueueItem<Value> {
     return found && { error: found.error, isCaught: uncaught === undefined };
   }
 
+  static leaseOf(item: LeasedItem<unknown>): object {
+    return item.#lease;
+  }
+
   /** Aborts the signal, and fails an ack that is waiting for its `with`. */
   static timeOut(item: LeasedItem<unknown>, error: TimeoutError): void {
     item.#interrupt(error);
   }
 
   /** Dead-letters an item that no caller can receive. */
-  static deadLetterInvalid(item: LeasedItem<unknown>, issues: readonly Issue[]): Promise<void> {
+  static deadLetterInvalid(item: LeasedItem<unknown>, { reason, issues }: Invalid): Promise<void> {
     item.#options.claim.deliver();
-    const described = issues.map(({ path, message }) =>
-      path.length > 0 ? `${path.map(String).join(".")}: ${message}` : message,
-    );
-    item.#release = { isDelivered: false, isInvalid: true, reason: `the item is invalid: ${described.join("; ")}` };
+    const problems = `${reason === "schema" ? "" : "its data "}${issues.map(formatIssue).join("; ")}`;
+    item.#release = { isDelivered: false, isInvalid: true, reason: `the item is invalid: ${problems}` };
     return item.release();
   }
 

@@ -10,6 +10,7 @@ import {
   timers,
   transientBackoffMs,
   waitForStop,
+  warnIfUncommitted,
 } from "@quorate/core/internal";
 import { isPermanentError } from "@quorate/core/recipe";
 import { Consumer, type ConsumerParts } from "./consumer.ts";
@@ -92,6 +93,8 @@ export class Worker<Value> {
       .then((delivered) => job.run(this.#callback, delivered))
       .then(noFailure, (error: unknown) => ({ error }));
     const failed = await LeasedItem.failedCall(item);
+    const { client, layout } = this.#parts;
+    if (failure === undefined) warnIfUncommitted(LeasedItem.leaseOf(item), `queue ${layout.root}`, client);
     if (failure !== undefined || failed === undefined || failed.error instanceof LeaseLostError) return failure;
     // A plain ack would drop the writes of `with` unnoticed.
     if (!failed.isCaught) return failed;

@@ -45,7 +45,7 @@ describe("failed.list() returns the reason", () => {
     await queue.put("last");
     await taken(queue);
     expect(await queue.failed.list()).toMatchObject([
-      { isValid: false, reason: expect.stringMatching(/^the item is invalid: ./) },
+      { isValid: false, reason: "the item is invalid: its data is not valid JSON" },
       { value: "abandoned", reason: expect.stringContaining("consumer may have died") },
     ]);
   });

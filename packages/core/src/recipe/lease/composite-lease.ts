@@ -40,7 +40,7 @@ export class CompositeLease implements Lease {
 
   transaction(): LeaseTransaction {
     const fences = this.#parts.map(({ fence }) => fence);
-    return new FencedTransaction(this.#session.transaction(), fences);
+    return FencedTransaction.track(new FencedTransaction(this.#session.transaction(), fences), this);
   }
 
   release(): Promise<void> {

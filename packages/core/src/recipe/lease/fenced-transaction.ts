@@ -1,6 +1,7 @@
 import { ErrorCode } from "@quorate/protocol";
 import type { Data } from "../../arguments/arguments.ts";
 import { type CallOptions } from "../../async/deadline.ts";
+import type { Logger } from "../../diagnostics/logger.ts";
 import { errorFromServer, ServerError } from "../../errors/server-errors.ts";
 import type { CreateNodeOptions } from "../../operations/creation.ts";
 import type { Transaction, TransactionResult } from "../../operations/transaction.ts";
@@ -20,10 +21,31 @@ export interface Fence {
   gone(cause?: ServerError): Error;
 }
 
+/** For each lease and view, the number of its transactions that have operations but no call of `commit()`. */
+const uncommitted = new WeakMap<object, number>();
+const warnedClients = new WeakSet<object>();
+
+/**
+ * Call it when a callback has returned normally. `await lease.transaction().set(…)` compiles and resolves, so nothing
+ * else reports a missing `commit()`. Logs once for each client.
+ *
+ * @param lease a lease or view that no other callback uses
+ */
+export function warnIfUncommitted(lease: object, subject: string, client: { readonly logger: Logger }): void {
+  if (!uncommitted.get(lease) || warnedClients.has(client)) return;
+  warnedClients.add(client);
+  client.logger.warn(
+    `the callback of ${subject} returned with an uncommitted transaction, which writes nothing until you call commit()`,
+  );
+}
+
 /** A transaction that checks its fences before the caller's operations. */
 export class FencedTransaction implements LeaseTransaction {
   readonly #inner: Transaction;
   readonly #fences: readonly Fence[];
+  /** The lease and the views through which it was started. */
+  readonly #leases: object[] = [];
+  #isUncommitted = false;
 
   constructor(inner: Transaction, fences: readonly Fence[]) {
     for (const { path, version } of fences) inner.check(path, version);
@@ -31,27 +53,39 @@ export class FencedTransaction implements LeaseTransaction {
     this.#fences = fences;
   }
 
+  /** Makes `warnIfUncommitted()` of this lease cover a new transaction. */
+  static track(transaction: LeaseTransaction, lease: object): LeaseTransaction {
+    if (#leases in transaction) transaction.#leases.push(lease);
+    return transaction;
+  }
+
+  /** Records a call of `commit()` that a view may reject before it reaches the transaction. */
+  static noteCommit(transaction: LeaseTransaction): void {
+    if (#leases in transaction) transaction.#setUncommitted(false);
+  }
+
   check(path: string, version?: number): this {
     this.#inner.check(path, version);
-    return this;
+    return this.#setUncommitted(true);
   }
 
   create(path: string, data?: Data, options?: CreateNodeOptions): this {
     this.#inner.create(path, data, options);
-    return this;
+    return this.#setUncommitted(true);
   }
 
   set(path: string, data: Data, options?: { readonly version?: number | undefined }): this {
     this.#inner.set(path, data, options);
-    return this;
+    return this.#setUncommitted(true);
   }
 
   delete(path: string, options?: { readonly version?: number | undefined }): this {
     this.#inner.delete(path, options);
-    return this;
+    return this.#setUncommitted(true);
   }
 
   async commit(options?: CallOptions): Promise<TransactionResult[]> {
+    this.#setUncommitted(false);
     for (const fence of this.#fences) fence.assertHeld();
     try {
       const committing = this.#inner.commit(options);
@@ -67,5 +101,12 @@ export class FencedTransaction implements LeaseTransaction {
       const isGone = serverCode === ErrorCode.NO_NODE || serverCode === ErrorCode.BAD_VERSION;
       throw isGone ? fence.gone(error) : errorFromServer(serverCode, { op, path, cause });
     }
+  }
+
+  #setUncommitted(isUncommitted: boolean): this {
+    if (isUncommitted === this.#isUncommitted) return this;
+    this.#isUncommitted = isUncommitted;
+    for (const lease of this.#leases) uncommitted.set(lease, (uncommitted.get(lease) ?? 0) + (isUncommitted ? 1 : -1));
+    return this;
   }
 }

@@ -12,6 +12,7 @@
 
 import { linkSignals } from "../../async/abort.ts";
 import type { CallOptions } from "../../async/deadline.ts";
+import { FencedTransaction } from "./fenced-transaction.ts";
 import type { Lease, LeaseTransaction } from "./lease.ts";
 
 /** A view without `release()`, for a callback whose recipe releases the lease. */
@@ -40,11 +41,15 @@ export class BorrowedLease {
   }
 
   transaction(): LeaseTransaction {
-    const transaction = this.#lease.transaction();
+    const transaction = FencedTransaction.track(this.#lease.transaction(), this);
     const guard = this.guardCommit?.bind(this);
     if (guard === undefined) return transaction;
     const commit = transaction.commit.bind(transaction);
-    return Object.assign(transaction, { commit: (options?: CallOptions) => guard(() => commit(options)) });
+    transaction.commit = (options?: CallOptions) => {
+      FencedTransaction.noteCommit(transaction);
+      return guard(() => commit(options));
+    };
+    return transaction;
   }
 
   /**

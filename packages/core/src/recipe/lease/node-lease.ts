@@ -185,7 +185,7 @@ export class NodeLease implements Lease {
   transaction(): LeaseTransaction {
     const { fence } = this;
     const checks = this.#checks.map(({ path, version }) => ({ ...fence, path, version, keepUntil: undefined }));
-    return new FencedTransaction(this.#session.transaction(), [fence, ...checks]);
+    return FencedTransaction.track(new FencedTransaction(this.#session.transaction(), [fence, ...checks]), this);
   }
 
   /** For transactions that several leases guard together. */

@@ -1,5 +1,5 @@
 import { codecNamed } from "@quorate/config";
-import { DecodedSize, LimitError, sizes, valueLimits } from "@quorate/core/internal";
+import { DecodedSize, LimitError, sizes, TextError, valueLimits } from "@quorate/core/internal";
 import type { ConfigFormat } from "../../view.ts";
 import { formatOfName, formatsOfText, storedFormats } from "./detect-format.ts";
 import { describeIssue, describeJsonError } from "./json-syntax.ts";
@@ -33,6 +33,7 @@ export async function parseProblem(text: string, format: ConfigFormat): Promise<
     return undefined;
   } catch (error) {
     if (error instanceof LimitError) return { kind: "limit", message: error.message };
+    if (error instanceof TextError) return { kind: "syntax", message: error.message };
     return syntaxProblem(format, format === "json" ? describeJsonError(text) : describeParserError(error as Error));
   }
 }
@@ -113,7 +114,6 @@ const yamlReasons: Readonly<Record<string, string>> = {
   DUPLICATE_KEY: "duplicate key",
   MISSING_CHAR: "missing quote, bracket, colon, comma or space",
   MULTILINE_IMPLICIT_KEY: "missing colon or wrong indentation",
-  MULTIPLE_DOCS: "unexpected second document",
   TAB_AS_INDENT: "tab used as indentation",
 };
 
