@@ -10,7 +10,6 @@ import {
   Application,
   DefaultTheme,
   DocumentReflection,
-  IndexEvent,
   JSX,
   KindRouter,
   PageEvent,
@@ -18,10 +17,10 @@ import {
   RendererEvent,
 } from "typedoc";
 import { extendMarkdown } from "./markdown.mjs";
-import { findPages, read, root, sections } from "./pages.mjs";
-import { indexSections } from "./search.mjs";
+import { findPages, read, recipePageOf, root, sections } from "./pages.mjs";
+import { writeSearch } from "./search.mjs";
 
-/** @import { NavigationElement, ProjectReflection, Reflection, RouterTarget } from "typedoc" */
+/** @import { NavigationElement, ProjectReflection, Reflection } from "typedoc" */
 
 const repository = "https://github.com/quorate/quorate/blob/main/";
 const pages = findPages();
@@ -48,12 +47,6 @@ class ManualRouter extends KindRouter {
     if (!reflection.isDocument()) return super.getIdealBaseName(reflection);
     return urlOf(String(reflection.frontmatter["path"])).replace(/\.html$/, "");
   }
-
-  /** @override @param {RouterTarget} target */
-  getFullUrl(target) {
-    if (!(target instanceof DocumentReflection && target.parent?.isDocument())) return super.getFullUrl(target);
-    return `${super.getFullUrl(target.parent)}#${String(target.frontmatter["anchor"])}`;
-  }
 }
 
 class ManualTheme extends DefaultTheme {
@@ -76,7 +69,6 @@ export function load(app) {
   renderer.defineRouter("manual", ManualRouter);
   renderer.defineTheme("manual", ManualTheme);
   app.converter.on("end", ({ project }) => addPages(project));
-  renderer.on(IndexEvent.PREPARE_INDEX, indexSections);
 
   /** @type {PageEvent} */
   let page;
@@ -99,7 +91,16 @@ export function load(app) {
     );
     return JSX.createElement(JSX.Fragment, null, ...scripts);
   });
-  renderer.on(RendererEvent.END, ({ outputDirectory }) => {
+  renderer.hooks.on("comment.beforeTags", (context, _comment, reflection) => {
+    const isClassPage =
+      reflection === page.model && reflection.isDeclaration() && reflection.kindOf(ReflectionKind.Class);
+    const path = isClassPage ? recipePageOf(reflection.name) : undefined;
+    if (path === undefined) return JSX.createElement(JSX.Fragment, null);
+    const link = JSX.createElement("a", { href: context.relativeURL(urlOf(path)) }, titleOf(path));
+    return JSX.createElement("p", null, "In the manual: ", link);
+  });
+  renderer.on(RendererEvent.END, ({ outputDirectory, project }) => {
+    if (renderer.router !== undefined) writeSearch(project, renderer.router, outputDirectory);
     for (const [url, file] of assets) cpSync(file, join(outputDirectory, url));
   });
 }

@@ -25,6 +25,13 @@ export function sections() {
     .filter(({ paths }) => paths.length > 0);
 }
 
+/** The page that the README's table of recipes gives for a class. @param {string} name */
+export function recipePageOf(name) {
+  const rows = read("README.md").split("\n");
+  const row = rows.find((line) => line.startsWith("| [") && line.includes(`\`${name}\``));
+  return row === undefined ? undefined : pagesLinkedIn(row, "README.md")[0];
+}
+
 /** @param {string} text @param {string} from */
 function pagesLinkedIn(text, from) {
   return [...text.matchAll(/\]\(([\w./-]+\.md)[#)]/g)].map(([, target = ""]) => posix.join(from, "..", target));

@@ -7,7 +7,6 @@ import { promisify } from "node:util";
 import { inflateSync } from "node:zlib";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { hasChromium, launchChromium } from "../../command/support/page.ts";
-import { eventually } from "../../support/eventually.ts";
 import { toolOptions } from "../../support/tool-options.ts";
 
 const site = mkdtempSync(join(tmpdir(), "quorate-site-"));
@@ -61,6 +60,65 @@ test("the search index has the manual's sections, each with the anchor of its he
   expect(broken).toEqual([]);
 });
 
+test.each([
+  ["lock.Mutex", "locks"],
+  ["leader.LeaderLatch", "leader"],
+  ["config.ConfigWatcher", "config"],
+  ["registry.ServiceRegistry", "registry"],
+  ["liveness.EphemeralNode", "liveness"],
+  ["sync.Queue", "queues"],
+])("the class %s links to the manual's page %s", (name, recipe) => {
+  expect(pages.get(join(site, `classes/_quorate_${name}.html`))).toContain(
+    `In the manual: <a href="../manual/recipes/${recipe}.html">`,
+  );
+});
+
+test.runIf(hasChromium)(
+  "a search lists an exact API name first, then the manual's sections with excerpts",
+  async () => {
+    await using browser = await launchChromium();
+    const page = await browser.newPage({ offline: true, viewport: { width: 1280, height: 800 } });
+    page.setDefaultTimeout(120_000);
+    await page.goto(pathToFileURL(join(site, "manual/recipes/locks.html")).href);
+    await page.getByRole("button", { name: "Search" }).click();
+    const results = page.locator("#tsd-search-results a");
+    const search = async (query: string): Promise<string[]> => {
+      await page.locator("#tsd-search-input").fill("");
+      await results.first().waitFor({ state: "detached" });
+      await page.locator("#tsd-search-input").fill(query);
+      await results.first().waitFor();
+      const links = await Promise.all((await results.all()).map((link) => link.getAttribute("href")));
+      return links.map((link) => link?.replace(/^[./]+/, "") ?? "");
+    };
+
+    const reconnect = await search("reconnect");
+    expect(reconnect.slice(0, 10)).toEqual(Array(10).fill(expect.stringMatching(/^manual\//)));
+    expect(reconnect.join()).not.toMatch(/secureConnectString/i);
+    expect(await results.first().locator(".excerpt mark").first().innerText()).toMatch(/^reconnect/i);
+    expect((await search("mutex"))[0]).toBe("classes/_quorate_lock.Mutex.html");
+    expect((await search("lease.assertHeld()"))[0]).toBe("interfaces/_quorate_core.Lease.html#assertheld");
+    expect((await search("LEASE_LOST"))[0]).toBe("manual/reference/errors.html#lease_lost");
+    const fencing = await search("fencing");
+    expect(fencing[0]).toBe("manual/recipes/locks.html#fencing");
+    expect(fencing.slice(0, 10)).toEqual(Array(10).fill(expect.stringMatching(/^manual\//)));
+
+    await page.keyboard.press("ArrowDown");
+    await page.keyboard.press("Enter");
+    await page.locator("#tsd-search").waitFor({ state: "hidden" });
+    expect(page.url()).toMatch(/locks\.html#fencing$/);
+  },
+);
+
+test.runIf(hasChromium)("the README's first sample fits a laptop's screen without wrapping", async () => {
+  await using browser = await launchChromium();
+  const page = await browser.newPage({ offline: true, viewport: { width: 1280, height: 800 } });
+  await page.goto(pathToFileURL(join(site, "index.html")).href);
+  await page.addStyleTag({ content: ".tsd-typography pre { white-space: pre }" });
+  const sample = page.locator("pre:has(code.ts)").first();
+  await sample.waitFor();
+  expect(await sample.evaluate((pre) => pre.scrollWidth - pre.clientWidth)).toBe(0);
+});
+
 test.runIf(hasChromium)("without a network, a search finds Mutex and every diagram renders on a phone", async () => {
   await using browser = await launchChromium();
   const page = await browser.newPage({ offline: true, viewport: { width: 390, height: 800 } });
@@ -72,10 +130,7 @@ test.runIf(hasChromium)("without a network, a search finds Mutex and every diagr
   await page.goto(pathToFileURL(join(site, "index.html")).href);
   await page.getByRole("button", { name: "Search" }).click();
   const result = page.locator("#tsd-search-results a[href$='lock.Mutex.html']");
-  // The field ignores input until the index has loaded.
-  await eventually(async () => (await result.isVisible()) || page.locator("#tsd-search-input").fill("Mutex"), {
-    intervalMs: 1_000,
-  });
+  await page.locator("#tsd-search-input").fill("Mutex");
   await result.click();
   await page.getByRole("heading", { level: 1, name: "Class Mutex" }).waitFor();
 
