@@ -3,10 +3,19 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import type { CodeBlock } from "./documents.ts";
 
-/** Type-checks each block as its own module, and returns the errors with their document and line. */
-export function typeErrors(blocks: readonly CodeBlock[]): string[] {
+export interface TsConfig {
+  readonly extends?: string;
+  readonly compilerOptions?: object;
+}
+
+/**
+ * Type-checks each block as its own module, and returns the errors with their document and line.
+ *
+ * @param config default: the repository's settings
+ */
+export function typeErrors(blocks: readonly CodeBlock[], config?: TsConfig): string[] {
   using directory = new BlockDirectory(blocks);
-  return directory.tsc({ noEmit: true }).map((message) =>
+  return directory.tsc({ noEmit: true }, config).map((message) =>
     message.replace(/^\S*block-(\d+)\.ts\((\d+),/, (_, index: string, line: string) => {
       const block = blocks[Number(index)];
       return block === undefined ? message : `${block.path}:${block.line + Number(line) - 1} (column `;
@@ -49,12 +58,12 @@ class BlockDirectory implements Disposable {
   }
 
   /** Compiles all blocks, and returns the compiler's messages. */
-  tsc(options: Readonly<Record<string, boolean>>): string[] {
+  tsc(options: Readonly<Record<string, boolean>>, base: TsConfig = { extends: "../tsconfig.base.json" }): string[] {
     const without = { composite: false, isolatedDeclarations: false, declaration: false, declarationMap: false };
     const loose = { ...without, sourceMap: false, noUnusedLocals: false };
     // NestJS needs legacy decorators.
-    const compilerOptions = { ...loose, experimentalDecorators: true, ...options };
-    const config = { extends: "../tsconfig.base.json", compilerOptions, include: ["*.ts"] };
+    const compilerOptions = { ...base.compilerOptions, ...loose, experimentalDecorators: true, ...options };
+    const config = { ...base, compilerOptions, include: ["*.ts"] };
     writeFileSync(join(this.#path, "tsconfig.json"), JSON.stringify(config));
     const tsc = resolve("node_modules/typescript/bin/tsc");
     const args = [tsc, "-p", this.#path, "--pretty", "false"];

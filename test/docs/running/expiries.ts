@@ -52,6 +52,11 @@ export const sets =
   ({ client }: Stage): Promise<unknown> =>
     client.set(path, data);
 
+const creates =
+  (path: string, data: string) =>
+  ({ client }: Stage): Promise<unknown> =>
+    client.create(path, data, { parents: true });
+
 export const joins =
   (path: string) =>
   ({ client }: Stage): Promise<unknown> =>
@@ -174,7 +179,7 @@ const leadsAgain: Expiry = keeps("/leaders/feed/", {
 
 /** The sample starts with its default, and prints a configuration that is created after the expiry. */
 const loadsConfig: Expiry = {
-  ...reports(({ client }) => client.create("/config/orders", '{"poolSize":9}', { parents: true }), "poolSize: 9"),
+  ...reports(creates("/config/orders", '{"poolSize":9}'), "poolSize: 9"),
   ready: (_, running) => running.waitForOutput("poolSize: 4"),
 };
 
@@ -186,6 +191,14 @@ export const expiries: Readonly<Record<string, Expiry>> = {
     ready: (_, running) => running.waitForOutput("false"),
   },
   "docs/recipes/config.md#configuration": loadsConfig,
+  "docs/recipes/config.md#reacting-to-one-key": {
+    ...reports(creates("/config/billing", '{"logLevel":"info","db":{"host":"db.internal"}}'), "db.internal"),
+    ready: (_, running) => running.waitForOutput("localhost"),
+  },
+  "docs/recipes/config.md#a-canary": {
+    ...reports(creates("/config/search-canaries/search-0", '{"poolSize":8}'), "poolSize: 8"),
+    ready: (_, running) => running.waitForOutput("poolSize: 4"),
+  },
   "docs/recipes/config.md#a-subtree": {
     ...reports(sets("/config/orders-eu-1/db", '{"host":"db.eu-2","port":5432}'), "changed db.host"),
     ready: (_, running) => running.waitForOutput("db.eu-1"),

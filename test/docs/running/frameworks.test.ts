@@ -5,6 +5,7 @@ import { Mutex } from "@quorate/lock";
 import { Queue } from "@quorate/sync";
 import { FaultProxy } from "@quorate/testing";
 import { afterAll, expect, test } from "vitest";
+import { PortReservation } from "../../../packages/testing/src/ensemble/free-ports.ts";
 import { eventually } from "../../support/eventually.ts";
 import { skipWithout } from "../../support/platform.ts";
 import { listeningPortOf, portOf, requestOrder, ServiceSamples } from "../service-samples.ts";
@@ -134,3 +135,15 @@ test.concurrent.for(["service", "NestJS", "Fastify", "Express"] as const)(
     expectHere(await running.result).toMatchObject({ status: 0 });
   },
 );
+
+test("as a worker of PM2, the service sample serves its metrics only on the worker's own port", async () => {
+  await using stage = await Stage.open();
+  await using reserved = new PortReservation();
+  const [metricsPort = 0] = await reserved.take(1);
+  const asWorker = (code: string): string =>
+    `Object.assign(process.env, { NODE_APP_INSTANCE: "${metricsPort - 9464}", OTEL_EXPORTER_PROMETHEUS_HOST: "127.0.0.1" });${code}`;
+  await using running = await samples.start("service", stage.server.connectString, asWorker);
+  const port = await portOf(running);
+  expect((await fetch(`http://127.0.0.1:${port}/metrics`)).status).toBe(404);
+  expect(await (await fetch(`http://127.0.0.1:${metricsPort}/metrics`)).text()).toContain("quorate_client_count");
+});

@@ -1,3 +1,4 @@
+import { readFile } from "node:fs/promises";
 import { resolve } from "node:path";
 import { Mutex } from "@quorate/lock";
 import { ServiceRegistry } from "@quorate/registry";
@@ -17,6 +18,13 @@ export interface Scene {
   readonly env?: (stage: Stage) => Readonly<Record<string, string>>;
   /** Creates the znodes and files that the block expects. */
   readonly before?: Before;
+  /**
+   * What happens without `before`. The blocks of the five main recipes must state that, because a new user runs them on an
+   * empty server.
+   */
+  readonly onEmptyServer?: Scene;
+  /** The block must fail with this message. */
+  readonly failsWith?: RegExp;
   /** The expected output. */
   readonly shows?: RegExp;
   /** Runs concurrently with the block. */
@@ -26,7 +34,7 @@ export interface Scene {
   /** The program that runs the file, with its arguments. Default: Node.js. */
   readonly by?: readonly string[];
   /**
-   * The extension by which a test runner discovers the file. The runner then gets the directory instead of the file.
+   * The extension by which a test runner discovers the file. The runner then gets the directory before the file.
    * Default `.js`.
    */
   readonly extension?: ".js" | ".spec.ts";
@@ -118,8 +126,49 @@ export const scenes: Readonly<Record<string, Scene>> = {
     isEndless: true,
   },
   "docs/recipes/config.md#configuration": { shows: /^4\n\{ poolSize: 4 \}\n/, isEndless: true },
-  "docs/recipes/config.md#when-zookeeper-is-unreachable": { before: poolSize, shows: /^$/ },
-  "docs/recipes/config.md#history": { before: poolSize, shows: /^1 \S+ deploy-bot\n/ },
+  "docs/recipes/config.md#reacting-to-one-key": {
+    meanwhile: async ({ client }, running) => {
+      await running.waitForOutput("localhost");
+      await client.create("/config/billing", '{"logLevel":"debug","db":{"host":"localhost"}}', { parents: true });
+      await client.sync("/", { quorum: true });
+      await client.set("/config/billing", '{"logLevel":"debug","db":{"host":"db.internal"}}');
+    },
+    shows: /^connecting to localhost\nconnecting to db\.internal\n/,
+    isEndless: true,
+  },
+  "docs/recipes/config.md#when-zookeeper-is-unreachable": { before: poolSize, shows: /^$/, onEmptyServer: {} },
+  "docs/recipes/config.md#history": {
+    before: poolSize,
+    shows: /^2 \S+ deploy-bot\n/,
+    onEmptyServer: { shows: /^1 \S+ deploy-bot\n0 \S+ deploy-bot\n$/ },
+  },
+  "docs/recipes/config.md#a-canary": {
+    env: () => ({ INSTANCE: "search-0" }),
+    meanwhile: async ({ client }, running) => {
+      await running.waitForOutput("poolSize: 4");
+      await client.create("/config/search-canaries/search-1", '{"poolSize":99}', { parents: true });
+      await client.create("/config/search-canaries/search-0", '{"poolSize":8}');
+      await running.waitForOutput("poolSize: 8");
+      await client.delete("/config/search-canaries", { recursive: true });
+    },
+    shows: /^\{ poolSize: 4, timeoutMs: 500 \}\n\{ poolSize: 8, timeoutMs: 500 \}\n\{ poolSize: 4, timeoutMs: 500 \}\n/,
+    isEndless: true,
+  },
+  "docs/recipes/config.md#encrypted-values": {
+    env: () => ({ CONFIG_KEY: Buffer.alloc(32, 7).toString("base64") }),
+    shows: /^hunter2\n$/,
+    meanwhile: async ({ client, directory }, running) => {
+      await running.result;
+      await using tree = await client.cache("/config");
+      const history = tree.children("/config/.history/payments").map((name) => `/config/.history/payments/${name}`);
+      const stored = ["/config/payments", ...history].map((path) => Buffer.from(tree.get(path)?.data ?? []).toString());
+      const file = await readFile(`${directory}/payments.snapshot`, "utf8");
+      const decoded = (file.match(/[\w+/]{16,}/g) ?? []).map((part) => Buffer.from(part, "base64").toString());
+      expect(stored.filter((text) => text.includes("password"))).toHaveLength(3);
+      expect([file, ...decoded].join()).toContain("password");
+      expect([...stored, file, ...decoded].join()).not.toContain("hunter2");
+    },
+  },
   "docs/recipes/config.md#spring-cloud-zookeeper-config": {
     before: async ({ client }) => {
       await client.create("/config/application/db/host", "db.internal", { parents: true });
@@ -127,6 +176,7 @@ export const scenes: Readonly<Record<string, Scene>> = {
       await client.create("/config/orders,prod/db.host", "db.prod", { parents: true });
     },
     shows: /^db\.prod .*5432/,
+    onEmptyServer: { shows: /^localhost 5432\n$/ },
   },
   "docs/recipes/config.md#a-subtree": {
     before: async ({ client }) => {
@@ -135,6 +185,7 @@ export const scenes: Readonly<Record<string, Scene>> = {
       await client.create("/config/orders-eu-1/db", '{"host":"db.eu-1"}', { parents: true });
     },
     shows: /^db\.eu-1\nchanged db\.host\n/,
+    onEmptyServer: { shows: /^localhost\n/, isEndless: true },
     meanwhile: async ({ client }, running) => {
       await running.waitForOutput("db.eu-1");
       await client.set("/config/orders-eu-1/db", '{"host":"db.eu-2","port":5432}');
@@ -183,10 +234,14 @@ export const scenes: Readonly<Record<string, Scene>> = {
   "docs/recipes/liveness.md#alive-suspected-dead": {
     before: ({ client }) => client.create("/alive/worker-1", null, { mode: "ephemeral", parents: true }),
     shows: /^\/alive\/worker-1 alive [\d.]+\n/,
+    onEmptyServer: {
+      meanwhile: (stage) => stage.isWatched().then(() => znodes("/alive/worker-1")(stage)),
+      shows: /^\/alive\/worker-1 alive /,
+      isEndless: true,
+    },
     isEndless: true,
   },
   "docs/recipes/locks.md#locks": { shows: /^holding the lock, token \d+\n$/ },
-  "docs/recipes/locks.md#fencing": { before: znodes("/invoices/last") },
   "docs/recipes/locks.md#running-a-migration-once": { shows: /^migrated\n$/ },
   "docs/recipes/unique-ids.md#worker-ids": { shows: /^\d+ \d+n\n$/ },
   "docs/recipes/unique-ids.md#unique-ids": { shows: /^1n 2n\n$/ },
@@ -196,9 +251,8 @@ export const scenes: Readonly<Record<string, Scene>> = {
       await new Mutex(stage.client, "/locks/invoices").revoke();
     },
   },
-  "docs/recipes/locks.md#read-write-lock": { before: znodes("/catalogue"), shows: /\ntrue\n$/ },
+  "docs/recipes/locks.md#read-write-lock": { shows: /^undefined\ntrue\n$/ },
   "docs/recipes/locks.md#semaphore": { shows: /^holding two of five permits\n$/ },
-  "docs/recipes/locks.md#multi-lock": { before: znodes("/accounts/3", "/accounts/7") },
   "docs/recipes/writing-a-recipe.md#a-recipe-with-a-lease": { shows: /^create table\nadd index\n$/ },
   "docs/recipes/writing-a-recipe.md#a-recipe-without-a-lease": { shows: /^0 100\n$/ },
   "docs/operating/metrics.md#set-up": {
@@ -248,14 +302,25 @@ export const scenes: Readonly<Record<string, Scene>> = {
   "docs/recipes/registry.md#service-discovery": stopsAfter("serving", /^serving at port \d+\n$/),
   "docs/recipes/registry.md#discovering": {
     before: ordersServices(2),
+    onEmptyServer: { failsWith: /waitFor \/services\/orders: timed out/ },
     shows: /^2 false\n\{ from: 'the stand-in' \}\n\[\s+'[\w-]+',\s+'[\w-]+'\s+\]\n/,
     isEndless: true,
   },
-  "docs/recipes/registry.md#typed-payloads": { before: ordersServices(1), shows: /^eu-1\n$/ },
-  "docs/recipes/registry.md#outages-and-lost-data": { before: ordersServices(2), shows: /^2 server false\n$/ },
+  "docs/recipes/registry.md#typed-payloads": {
+    before: ordersServices(1),
+    shows: /^eu-1\n$/,
+    onEmptyServer: { shows: /^undefined\n$/ },
+  },
+  "docs/recipes/registry.md#preferring-the-same-zone": { shows: /^10\.0\.1\.1\n10\.0\.2\.1\n$/ },
+  "docs/recipes/registry.md#outages-and-lost-data": {
+    before: ordersServices(2),
+    shows: /^2 server false\n$/,
+    onEmptyServer: { shows: /^0 server false\n$/ },
+  },
   "docs/recipes/registry.md#requests-to-services-by-name": {
     before: ordersServices(2),
     shows: /^\{ from: 'the stand-in' \}\n200\n$/,
+    onEmptyServer: { failsWith: /NO_INSTANCE/ },
   },
   "docs/recipes/schedule.md#scheduled-jobs": {
     shows: /^(cleaning up at \S+[02468]\.000Z\n)+$/,
@@ -342,5 +407,6 @@ export const scenes: Readonly<Record<string, Scene>> = {
   "packages/sync/README.md#quoratesync": { meanwhile: fourMembers(1), shows: /^\[\]\n$/ },
   "docs/testing/simulation.md#in-a-test-runner": { by: [process.execPath, "--test"], shows: /^[#ℹ] pass 1$/m },
   "docs/testing/test-runners.md#vitest": { by: vitest, extension: ".spec.ts", shows: /1 passed/ },
-  "docs/testing/test-runners.md#other-runners": { by: [process.execPath, "--test"], shows: /^[#ℹ] pass 1$/m },
+  "docs/testing/test-runners.md#an-empty-tree-for-each-test": { by: vitest, extension: ".spec.ts", shows: /2 passed/ },
+  "docs/testing/test-runners.md#other-runners": { by: [process.execPath, "--test"], shows: /^[#ℹ] pass 2$/m },
 };

@@ -13,7 +13,7 @@ export async function startBlock(
   const file = compiledFile.replace(/\.js$/, extension);
   await writeFile(file, stage.adapted(await readFile(compiledFile, "utf8")));
   const [program = process.execPath, ...args] = by ?? [];
-  return new RunningProcess(program, [...args, extension === ".js" ? file : dirname(file)], {
+  return new RunningProcess(program, [...args, ...(extension === ".js" ? [] : [dirname(file)]), file], {
     cwd: stage.directory,
     env: { QUORATE_CONNECT: stage.server.connectString, ...env?.(stage) },
   });
