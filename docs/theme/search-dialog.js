@@ -6,20 +6,22 @@
     const bytes = Uint8Array.from(atob(globalThis.searchRows), (character) => character.charCodeAt(0));
     const json = new Blob([bytes]).stream().pipeThrough(new DecompressionStream("deflate"));
     const { rows } = await new Response(json).json();
+    // These pages explain a term, while others mostly mention it.
+    const boostDocument = (id) => (/^manual\/(concepts|getting-started)/.test(rows[id].url) ? 1.5 : 1);
     const index = new globalThis.MiniSearch({
       fields: ["title", "parent", "text"],
       tokenize: (text) => text.split(/[^\p{L}\p{N}]+/u),
-      searchOptions: { combineWith: "AND", prefix: true, boost: { title: 4 } },
+      searchOptions: { combineWith: "AND", prefix: true, boost: { title: 4 }, boostDocument },
     });
     index.addAll(rows.map((row, id) => ({ ...row, id })));
     return { rows, index };
   };
 
-  /** `Mutex` or `mutex` for an export, and `fencingToken` or `lease.fencingToken` for a member. */
+  /** `Mutex` or `mutex` for an export, and `fencingToken` or `lease.fencingToken` for a member, and only `mutex.run` for an inherited one. */
   const isNamedBy = ({ kind, title, parent }, name) => {
     const folded = name.toLowerCase();
     if (kind === "export") return title.toLowerCase() === folded;
-    return kind === "member" && (title === name || `${parent}.${title}`.toLowerCase() === folded);
+    return (kind === "member" && title === name) || `${parent}.${title}`.toLowerCase() === folded;
   };
 
   /** An exact API name comes first, then the manual, then the rest of the API, then the pages for contributors. */
@@ -28,7 +30,7 @@
     const exact = hits.filter((hit) => isNamedBy(hit, query.replace(/\(\)$/, "")));
     const among = (list, ...kinds) => list.filter(({ kind }) => kinds.includes(kind));
     // Dozens of options are named `signal`, and would push the manual out of sight.
-    const first = [...among(exact, "export"), ...among(exact, "member")].slice(0, 3);
+    const first = [...among(exact, "export"), ...among(exact, "member", "inherited")].slice(0, 3);
     const others = hits.filter((hit) => !first.includes(hit));
     return [
       ...first,

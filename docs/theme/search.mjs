@@ -13,7 +13,7 @@ import { Comment, ReflectionKind, Slugger } from "typedoc";
 
 /**
  * @typedef {object} Row
- * @property {"manual" | "export" | "member" | "internals"} kind
+ * @property {"manual" | "export" | "member" | "inherited" | "internals"} kind
  * @property {string} title
  * @property {string} parent the page of a section, the module of an export, or the owner of a member
  * @property {string} url
@@ -24,10 +24,10 @@ import { Comment, ReflectionKind, Slugger } from "typedoc";
 export function writeSearch(project, router, site) {
   const declarations = project.getChildrenByKind(ReflectionKind.Module).flatMap((module) => [
     module,
-    // A reference leads to the same page as its target, and an inherited member repeats that of its base class.
+    // A reference leads to the same page as its target.
     ...(module.children ?? [])
       .filter((one) => !one.isReference())
-      .flatMap((one) => [one, ...(one.children ?? []).filter(isOwnMember)]),
+      .flatMap((one) => [one, ...(one.children ?? []).filter((member) => !member.kindOf(ReflectionKind.Constructor))]),
   ]);
   const rows = [
     ...(project.documents ?? []).flatMap((page) => sectionRows(page, router.getFullUrl(page))),
@@ -42,17 +42,13 @@ export function writeSearch(project, router, site) {
   writeFileSync(join(site, "assets/search.js"), parts.join("\n").replace(/^\/\/# sourceMappingURL=.*/m, ""));
 }
 
-/** @param {DeclarationReflection} member */
-function isOwnMember(member) {
-  return member.inheritedFrom === undefined && !member.kindOf(ReflectionKind.Constructor);
-}
-
 /** @param {DeclarationReflection} declaration @param {string} url @returns {Row} */
-function declarationRow({ name, parent, comment, signatures, getSignature }, url) {
+function declarationRow({ name, parent, comment, signatures, getSignature, inheritedFrom }, url) {
   const { summary = [] } = comment ?? signatures?.[0]?.comment ?? getSignature?.comment ?? {};
   const isExport = parent?.kindOf([ReflectionKind.Module, ReflectionKind.Project]) === true;
   const text = plainText(Comment.combineDisplayParts(summary));
-  return { kind: isExport ? "export" : "member", title: name, parent: parent?.name ?? "", url, text };
+  const kind = isExport ? "export" : inheritedFrom === undefined ? "member" : "inherited";
+  return { kind, title: name, parent: parent?.name ?? "", url, text };
 }
 
 /** One row for each heading, so that a result opens at its section. @param {DocumentReflection} page @param {string} url @returns {Row[]} */

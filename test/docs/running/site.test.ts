@@ -97,6 +97,7 @@ test.runIf(hasChromium)(
     expect(await results.first().locator(".excerpt mark").first().innerText()).toMatch(/^reconnect/i);
     expect((await search("mutex"))[0]).toBe("classes/_quorate_lock.Mutex.html");
     expect((await search("lease.assertHeld()"))[0]).toBe("interfaces/_quorate_core.Lease.html#assertheld");
+    expect((await search("mutex.acquire"))[0]).toBe("classes/_quorate_lock.Mutex.html#acquire");
     expect((await search("LEASE_LOST"))[0]).toBe("manual/reference/errors.html#lease_lost");
     const fencing = await search("fencing");
     expect(fencing[0]).toBe("manual/recipes/locks.html#fencing");
