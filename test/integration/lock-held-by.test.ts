@@ -45,14 +45,21 @@ test("the TimeoutError names an unreadable holder by its znode's path", async ()
 test.each(kinds)("the TimeoutError of %s says if the holder is the same client", async (kind, of) => {
   await using _lease = await of(one, "holder").acquire();
   const { message } = (await failureOf(of(one, "waiter").acquire({ timeoutMs: 50 }))) as Error;
-  expect(message).toContain("The holder is this client: a nested call waits for its own caller");
-  expect(message.includes("reentrant: true")).toBe(kind === "a mutex" || kind === "a multi-lock");
+  expect(message).toContain("The holder is this client. If this call is nested");
+  expect(message.includes("reentrant")).toBe(kind === "a mutex" || kind === "a multi-lock");
 });
 
 test.each([{}, { handOffs: 4 }])("a nested run() of a mutex with %o names the option reentrant", async (options) => {
   const mutex = new Mutex(one, path, options);
   await expect(mutex.run(() => mutex.run(() => {}, { timeoutMs: 50 }))).rejects.toMatchObject({
     code: "TIMEOUT",
-    message: expect.stringMatching(/The holder is this client: .* reentrant: true$/),
+    message: expect.stringMatching(/The holder is this client\. .* see the option "reentrant" of Mutex$/),
   });
+});
+
+test("a multi-lock names the holder that it waited for, although its own client holds a later path", async () => {
+  await using _theirs = await new Mutex(two, `${path}-0`, { id: "holder" }).acquire();
+  await using _own = await new Mutex(one, `${path}-1`).acquire();
+  const acquiring = new MultiLock(one, [`${path}-0`, `${path}-1`]).acquire({ timeoutMs: 50 });
+  await expect(acquiring).rejects.toThrow(/-0 is held by "holder" .*Z$/);
 });

@@ -87,13 +87,27 @@ export class ConfigWatcher<Value = unknown, Input = Value> extends ConfigReader<
     path: string,
     options: WatcherOptions & WithSchema<Schema>,
   ): Promise<ConfigWatcher<StandardSchemaV1.InferOutput<Schema>, StandardSchemaV1.InferInput<Schema>>>;
-  // TypeScript 7 reports only the error of the last overload. If that one forbade a schema, the schema would be blamed for
-  // every mistake in the options.
-  static open<C extends CodecName | Codec<never> | Codec = "json", Schema extends StandardSchemaV1 = never>(
+  static open<C extends CodecName | Codec<never> | Codec = "json">(
     client: Client,
     path: string,
-    options?: WatcherOptions<C> & (WithoutSchema<CodecValue<C>> | WithSchema<Schema>),
-  ): Promise<ConfigWatcher<[Schema] extends [never] ? CodecValue<C> : unknown>>;
+    options?: WatcherOptions<C> & WithoutSchema<CodecValue<C>>,
+  ): Promise<ConfigWatcher<CodecValue<C>>>;
+  // TypeScript 7 reports only the error of the last overload. If that one forbade a schema, the schema would be blamed for
+  // every mistake in the options.
+  /** With a schema that may be undefined, the value's type is unknown. */
+  static open<
+    C extends CodecName | Codec<never> | Codec = "json",
+    Schema extends StandardSchemaV1 | undefined = undefined,
+  >(
+    client: Client,
+    path: string,
+    options?: WatcherOptions<C> & {
+      readonly schema?: Schema;
+      readonly default?:
+        | (Schema extends StandardSchemaV1 ? StandardSchemaV1.InferInput<Schema> : CodecValue<C>)
+        | undefined;
+    },
+  ): Promise<ConfigWatcher>;
   static async open(
     client: Client,
     path: string,

@@ -140,8 +140,8 @@ function parseIdentity(data: Uint8Array | null): Pick<LockContender, "id" | "hos
 }
 
 /**
- * Describes the holder of one of these queues for an error message, preferably one of this client. Returns undefined if
- * there is no holder or the lookup times out.
+ * Describes the holder of one of these queues for an error message. Returns undefined if there is no holder or the
+ * lookup times out.
  */
 export async function describeHolder(
   client: Client,
@@ -155,9 +155,8 @@ export async function describeHolder(
     const text = `${queue.directory} is held by ${describeContender(holder)}`;
     return { text, isOwn: holder.sessionId === client.session.id };
   });
-  const results = await Promise.allSettled(descriptions);
-  const found = results.flatMap((each) => (each.status === "fulfilled" && each.value) || []);
-  return found.find(({ isOwn }) => isOwn) ?? found[0];
+  const found = await Promise.allSettled(descriptions);
+  return found.flatMap((each) => (each.status === "fulfilled" && each.value) || [])[0];
 }
 
 /** The lookups in flight, by client and wait queue. */

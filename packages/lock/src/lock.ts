@@ -186,8 +186,10 @@ export abstract class Lock<Options extends CallOptions = CallOptions, Held exten
       const holder = remainingMs > 0 ? await describeHolder(this.client, this.lines, remainingMs) : undefined;
       if (holder === undefined) throw error;
       const { op, path, outcome } = error;
-      const remedy = this.resource.kind === "lock" ? ", unless both use the same Mutex with reentrant: true" : "";
-      const hint = holder.isOwn ? `. The holder is this client: a nested call waits for its own caller${remedy}` : "";
+      const nesting =
+        ". The holder is this client. If this call is nested in the holder's callback, it waits for itself";
+      const remedy = this.resource.kind === "lock" ? ': see the option "reentrant" of Mutex' : "";
+      const hint = holder.isOwn ? nesting + remedy : "";
       throw new TimeoutError(`${error.message}; ${holder.text}${hint}`, { op, path, outcome });
     });
   }

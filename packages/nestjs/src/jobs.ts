@@ -1,5 +1,5 @@
 import type { Client, Logger } from "@quorate/core";
-import { backoffMs, drainOf, pause, timers, validatePath } from "@quorate/core/internal";
+import { backoffMs, drainOf, pause, timers, validatePath, warnIfUncommitted } from "@quorate/core/internal";
 import { LeaderLatch, type LeaderLatchOptions, type Term } from "@quorate/leader";
 import { Schedule, type ScheduleOptions } from "@quorate/schedule";
 import { eagerResult, instanceMethod, type Method, methodName } from "./method.ts";
@@ -41,6 +41,8 @@ export function RunAsLeader(path: string, options: LeaderLatchOptions = {}): Met
     const latch = new LeaderLatch(client, path, options);
     const lead = async (term: Term): Promise<void> => {
       await callback(term);
+      // The latch would check only at the end of the term.
+      warnIfUncommitted(term, `leadership ${path}`, client);
       await term.ended;
     };
     return async (signal) => {

@@ -173,6 +173,11 @@ describe("ConfigWatcher.open()", () => {
     expectTypeOf(plain.value).toEqualTypeOf<unknown>();
     await using text = await ConfigWatcher.open(client, path, { codec: "text", default: "x" });
     expectTypeOf(text.value).toEqualTypeOf<string>();
+    await using withoutSchema = await ConfigWatcher.open(client, path, { codec: "text", schema: undefined });
+    expectTypeOf(withoutSchema.value).toEqualTypeOf<string>();
+    // An interface cannot extend a union.
+    interface Extended extends NonNullable<Parameters<typeof ConfigWatcher.open>[2]> {}
+    expectTypeOf<Extended>().toHaveProperty("history");
     await using bytes = await ConfigWatcher.open(client, path, { codec: "bytes" });
     expectTypeOf(bytes.value).toEqualTypeOf<Uint8Array>();
     const codec = { decode: () => 5, encode: (value: number) => String(value) };

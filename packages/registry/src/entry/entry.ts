@@ -3,7 +3,7 @@ import {
   DecodedSize,
   decompress,
   findJsonIssue,
-  formatIssue,
+  formatInvalid,
   isPromise,
   LimitError,
   parseJson,
@@ -209,8 +209,8 @@ function jsonOf(payload: unknown, path: string, op: string): unknown {
     return JSON.parse(JSON.stringify(payload) ?? "null") as unknown;
   } catch {
     const issue = findJsonIssue(payload);
-    const message =
-      issue === undefined ? "the payload cannot be written as JSON" : `the payload is invalid: ${formatIssue(issue)}`;
+    const issues = [issue ?? { message: "cannot be written as JSON", path: [] }];
+    const message = formatInvalid("the payload is invalid", { reason: "unencodable", issues });
     throw new InvalidArgumentError(message, { op, path });
   }
 }

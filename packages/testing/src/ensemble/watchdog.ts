@@ -16,8 +16,10 @@ export class Watchdog<State> {
   readonly #exited: Promise<unknown>;
 
   constructor(cleanUp: CleanUp<State>, state: State) {
+    // In a CommonJS bundle, `import.meta.url` is undefined. The watchdog then finds packages from the working directory.
     const script = `
-      const load = require("node:module").createRequire(${JSON.stringify(import.meta.url)});
+      const url = ${JSON.stringify(import.meta.url)};
+      const load = url === undefined ? require : require("node:module").createRequire(url);
       let state;
       require("node:readline").createInterface({ input: process.stdin })
         .on("line", (line) => (state = JSON.parse(line)))
