@@ -34,7 +34,8 @@ describe.skipIf(!hasChromium)("quorate ui and quorate check", () => {
   test("report no problem while the recipes work, and the same six after their processes have gone", async () => {
     const path = await ownPath(client);
     // Persistent, so that the servers do not remove them during the test.
-    for (const directory of ["leaders/billing", "services/orders", "work/members"]) {
+    const shards = ["members", 0, 1, 2, 3].map((name) => `work/${name}`);
+    for (const directory of ["leaders/billing", "services/orders", ...shards]) {
       await client.create(`${path}/${directory}`, null, { parents: true });
     }
     await using app = await connect(connectString);
