@@ -8,7 +8,7 @@
  */
 import { existsSync } from "node:fs";
 import { mkdir, readdir, readFile, rm, writeFile } from "node:fs/promises";
-import { basename, dirname, isAbsolute, join, resolve, sep } from "node:path";
+import { basename, dirname, isAbsolute, join, posix, resolve, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "rolldown";
 
@@ -59,6 +59,7 @@ async function bundle(directory) {
           ...(await compile(directory, entries, "esm")),
           ...(await compile(directory, entries, "cjs")),
           ...typeEntries(entries),
+          await ignoreUnusedTypes(join(directory, "dist/types"), entries),
         ];
   if (existsSync(join(directory, "src/page"))) {
     const page = JSON.stringify(await pageOf(directory));
@@ -125,6 +126,28 @@ function typeEntries(entries) {
     `export * from "${"../".repeat(name.split("/").length - 1) || "./"}types/${name}.js";\n`,
   ];
   return [["types/package.json", '{ "type": "commonjs" }\n'], ...entries.map(nameOf).map(reExport)];
+}
+
+/**
+ * `tsc` declares every module, but users can reach only those that an entry point's declarations import. The others stay
+ * on disk for incremental builds, and are not published.
+ *
+ * @param {string} types
+ * @param {readonly string[]} entries
+ * @returns {Promise<OutputFile>}
+ */
+async function ignoreUnusedTypes(types, entries) {
+  const declared = (await readdir(types, { recursive: true }))
+    .filter((file) => file.endsWith(".d.ts"))
+    .map((file) => file.replaceAll(sep, "/").slice(0, -".d.ts".length));
+  const used = new Set(entries.map(nameOf));
+  for (const name of used) {
+    const text = declared.includes(name) ? await readFile(join(types, `${name}.d.ts`), "utf8") : "";
+    for (const [, path = ""] of text.matchAll(/["'](\.\.?\/[^"']+)\.[jt]sx?["']/g))
+      used.add(posix.join(name, "..", path));
+  }
+  const patterns = declared.filter((name) => !used.has(name)).map((name) => `/${name}.d.ts*\n`);
+  return ["types/.npmignore", patterns.sort().join("")];
 }
 
 /**
