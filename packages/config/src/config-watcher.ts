@@ -107,7 +107,11 @@ export class ConfigWatcher<Value = unknown, Input = Value> extends ConfigReader<
         | (Schema extends StandardSchemaV1 ? StandardSchemaV1.InferInput<Schema> : CodecValue<C>)
         | undefined;
     },
-  ): Promise<ConfigWatcher>;
+  ): Promise<
+    [Schema] extends [StandardSchemaV1]
+      ? ConfigWatcher<StandardSchemaV1.InferOutput<Schema>, StandardSchemaV1.InferInput<Schema>>
+      : ConfigWatcher
+  >;
   static async open(
     client: Client,
     path: string,

@@ -175,6 +175,8 @@ describe("ConfigWatcher.open()", () => {
     expectTypeOf(text.value).toEqualTypeOf<string>();
     await using withoutSchema = await ConfigWatcher.open(client, path, { codec: "text", schema: undefined });
     expectTypeOf(withoutSchema.value).toEqualTypeOf<string>();
+    await using anyCodec = await ConfigWatcher.open(client, path, { codec: JSON.parse('"text"'), schema: z.string() });
+    expectTypeOf(anyCodec.value).toEqualTypeOf<string>();
     // An interface cannot extend a union.
     interface Extended extends NonNullable<Parameters<typeof ConfigWatcher.open>[2]> {}
     expectTypeOf<Extended>().toHaveProperty("history");
