@@ -228,8 +228,8 @@ test.each([{ closeOnExit: true }, { minDurationMs: 5 }, { concurrency: 2 }, { lo
   },
 );
 
-test.each([{ lockDelayMs: 5 }, { reentrant: true }, { onSuspended: "abort" }])(
-  "acquire() rejects the constructor's option %o",
+test.each([{ lockDelayMs: 5 }, { reentrant: true }, { onSuspended: "abort" }, { minDurationMs: 5 }])(
+  "acquire() rejects the misplaced option %o",
   async (misplaced) => {
     const acquiring = new Mutex(client, path).acquire({ ...misplaced, timeoutMs: 60_000 });
     await expect(acquiring).rejects.toMatchObject({ code: "INVALID_ARGUMENT" });

@@ -8,7 +8,7 @@
 export const ignorableOptions: ReadonlySet<string> = words(`
   signal timeoutMs
   connectTimeoutMs sessionTimeoutMs operationTimeoutMs attemptTimeoutMs sessionMarginMs waitForSession tls auth readOnly followEnsemble retry
-  maxRequestBytes driver logger random closeOnExit minDurationMs
+  maxRequestBytes driver logger random closeOnExit
   parents recursive data maxDepth watchAt unreadable bufferSize joining leaving members check intervalMs
   owner onRevoke permits graceMs priority delayMs limit
   codec schema default snapshotFile snapshotAfterMs history author path allowChanges after
@@ -22,7 +22,7 @@ export const ignorableOptions: ReadonlySet<string> = words(`
  * `mutex.run(callback, { timeoutMs, lockDelayMs })` would run without the delay, which is an option of the constructor.
  */
 const recipeOptions = words(`
-  onSuspended drainTimeoutMs reentrant handOffs lockDelayMs extraLockPatterns admit stripes
+  onSuspended drainTimeoutMs minDurationMs reentrant handOffs lockDelayMs extraLockPatterns admit stripes
   basePath onInvalid key scheme variables application applicationsPath by group protocol tag methods weight parameters
   cron timeZone every catchUp onOverlap onInterrupted historyLimit maxReruns count onError backoff rebalanceDelayMs
   initial layout promoteAfter lockPath blockSize maxItems maxAttempts concurrency itemTimeoutMs reason countAttempt
