@@ -4,12 +4,33 @@ import { mkdtemp, readdir, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { EnsembleProvider } from "@quorate/testing";
+import { build } from "rolldown";
 import { expect, onTestFinished, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
 import { dockerLeftovers, processesWith } from "../support/leftovers.ts";
 import { providersHere } from "../support/providers.ts";
 
 const providers = await providersHere();
+
+/** Every descendant of the owner inherits its `TMPDIR`, even the watchdog. */
+const descendants = (directory: string): Promise<readonly string[]> => processesWith(`TMPDIR=${directory}`);
+
+async function temporaryDirectory(): Promise<string> {
+  const directory = await mkdtemp(join(tmpdir(), "quorate-abandoned-"));
+  onTestFinished(async () => {
+    for (const left of await descendants(directory)) process.kill(Number(left), "SIGKILL");
+    await rm(directory, { recursive: true, force: true, maxRetries: 5 });
+  });
+  return directory;
+}
+
+async function expectNoLeftovers(directory: string): Promise<void> {
+  await eventually(async () => {
+    expect(await descendants(directory)).toEqual([]);
+    return true;
+  });
+  expect((await readdir(directory)).filter((name) => name.startsWith("quorate-ensemble-"))).toEqual([]);
+}
 
 type Ending = "a test's timeout" | "a hook's timeout" | "Ctrl-C" | "SIGKILL" | "SIGKILL of the process group";
 
@@ -26,7 +47,7 @@ const cases: readonly (readonly [Ending, EnsembleProvider, pool: string])[] = [
 test.for(cases.filter(([, provider]) => providers.includes(provider)))(
   "%s leaves nothing of an ensemble (provider %s, pool %s)",
   async ([ending, provider, pool]) => {
-    const directory = await mkdtemp(join(tmpdir(), "quorate-abandoned-"));
+    const directory = await temporaryDirectory();
     const labels = { "org.quorate.run": process.env["QUORATE_TEST_RUN"] ?? "none", "org.quorate.test": directory };
     const env = {
       ...process.env,
@@ -40,12 +61,6 @@ test.for(cases.filter(([, provider]) => providers.includes(provider)))(
     const vitest = spawn(process.execPath, args, { env, detached: true, stdio: ["ignore", "pipe", "ignore"] });
     const exited = once(vitest, "exit");
     const { pid = Number.NaN } = vitest;
-    // Every descendant inherits the variable, even the watchdog.
-    const descendants = (): Promise<readonly string[]> => processesWith(`TMPDIR=${directory}`);
-    onTestFinished(async () => {
-      for (const left of await descendants()) process.kill(Number(left), "SIGKILL");
-      await rm(directory, { recursive: true, force: true, maxRetries: 5 });
-    });
     let output = "";
     vitest.stdout.on("data", (text) => (output += String(text)));
     await eventually(() => output.includes("the ensemble has started"));
@@ -55,11 +70,26 @@ test.for(cases.filter(([, provider]) => providers.includes(provider)))(
     else if (ending === "SIGKILL of the process group") process.kill(-pid, "SIGKILL");
     await exited;
 
-    await eventually(async () => {
-      expect(await descendants()).toEqual([]);
-      return true;
-    });
-    expect((await readdir(directory)).filter((name) => name.startsWith("quorate-ensemble-"))).toEqual([]);
+    await expectNoLeftovers(directory);
     if (provider === "docker") expect(await dockerLeftovers(`org.quorate.test=${directory}`)).toEqual([]);
+  },
+);
+
+test.runIf(providers.includes("process"))(
+  "process.exit() leaves no Java server if a bundler has replaced async functions with its helpers",
+  async () => {
+    const directory = await temporaryDirectory();
+    const file = join(directory, "exits.mjs");
+    await build({
+      input: join(import.meta.dirname, "abandoning/exits.ts"),
+      platform: "node",
+      external: ["testcontainers"],
+      transform: { target: "es2016" },
+      output: { dir: directory, entryFileNames: "[name].mjs", chunkFileNames: "[name].mjs" },
+      logLevel: "silent",
+    });
+    const owner = spawn(process.execPath, [file], { env: { ...process.env, TMPDIR: directory }, stdio: "inherit" });
+    expect(await once(owner, "exit")).toEqual([0, null]);
+    await expectNoLeftovers(directory);
   },
 );

@@ -125,8 +125,8 @@ interface Leftovers {
   readonly pids: readonly number[];
 }
 
-/** Runs in the watchdog: see `CleanUp`. */
-async function removeLeftovers(load: NodeJS.Require, { directory, pids }: Leftovers): Promise<void> {
+/** Runs in the watchdog: see `CleanUp`. It is not `async`, which a bundler for an old target turns into a helper. */
+function removeLeftovers(load: NodeJS.Require, { directory, pids }: Leftovers): Promise<void> {
   for (const pid of pids) {
     try {
       process.kill(pid, "SIGKILL");
@@ -135,7 +135,7 @@ async function removeLeftovers(load: NodeJS.Require, { directory, pids }: Leftov
     }
   }
   const files = load("node:fs/promises") as typeof import("node:fs/promises");
-  await files.rm(directory, { recursive: true, force: true, maxRetries: 10 });
+  return files.rm(directory, { recursive: true, force: true, maxRetries: 10 });
 }
 
 /** Reconfiguration distributes the members' real addresses, and quorum TLS does not work through the proxies. */
