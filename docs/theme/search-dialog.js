@@ -26,7 +26,10 @@
 
   /** An exact API name comes first, then the manual, then the rest of the API, then the pages for contributors. */
   const search = ({ rows, index }, query) => {
-    const hits = index.search(query).map(({ id, terms }) => ({ ...rows[id], terms }));
+    const literal = index.search(query);
+    // Similar words are only a fallback: "encryption" finds "encrypted", but "lock" must not find "clock".
+    const found = literal.length > 0 ? literal : index.search(query, { fuzzy: 0.3 });
+    const hits = found.map(({ id, terms }) => ({ ...rows[id], terms }));
     const exact = hits.filter((hit) => isNamedBy(hit, query.replace(/\(\)$/, "")));
     const among = (list, ...kinds) => list.filter(({ kind }) => kinds.includes(kind));
     // Dozens of options are named `signal`, and would push the manual out of sight.
