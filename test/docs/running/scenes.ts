@@ -149,7 +149,7 @@ export const scenes: Readonly<Record<string, Scene>> = {
       await client.create("/config/search-canaries/search-1", '{"poolSize":99}', { parents: true });
       await client.create("/config/search-canaries/search-0", '{"poolSize":8}');
       await running.waitForOutput("poolSize: 8");
-      await client.delete("/config/search-canaries", { recursive: true });
+      await client.delete("/config/search-canaries/search-0");
     },
     shows: /^\{ poolSize: 4, timeoutMs: 500 \}\n\{ poolSize: 8, timeoutMs: 500 \}\n\{ poolSize: 4, timeoutMs: 500 \}\n/,
     isEndless: true,
