@@ -197,6 +197,9 @@ export class ConfigWatcher<Value = unknown, Input = Value> extends ConfigReader<
    * document is preserved, including comments, key order, quoting and keys that the schema strips. When this resolves,
    * `value` is the written value or a later one.
    *
+   * The copy has the schema's output. If the schema converts units, such as seconds into milliseconds, an unchanged
+   * value may be stored in that form and so be converted twice. Use `set()` with such a schema.
+   *
    * These changes cannot be written as an in-place edit:
    *
    * - A changed number has more digits than JavaScript can represent, or lies between 2^53 and 10^21. In YAML, use a
