@@ -93,7 +93,7 @@ export class ConfigWatcher<Value = unknown, Input = Value> extends ConfigReader<
     options?: WatcherOptions<C> & WithoutSchema<CodecValue<C>>,
   ): Promise<ConfigWatcher<CodecValue<C>>>;
   // TypeScript 7 reports only the error of the last overload. If that one forbade a schema, the schema would be blamed for
-  // every mistake in the options.
+  // every mistake in the options. The second `WatcherOptions` leaves a call whose `codec` is `any` to the first overload.
   /** With a schema that may be undefined, the value's type is unknown. */
   static open<
     C extends CodecName | Codec<never> | Codec = "json",
@@ -101,17 +101,14 @@ export class ConfigWatcher<Value = unknown, Input = Value> extends ConfigReader<
   >(
     client: Client,
     path: string,
-    options?: WatcherOptions<C> & {
-      readonly schema?: Schema;
-      readonly default?:
-        | (Schema extends StandardSchemaV1 ? StandardSchemaV1.InferInput<Schema> : CodecValue<C>)
-        | undefined;
-    },
-  ): Promise<
-    [Schema] extends [StandardSchemaV1]
-      ? ConfigWatcher<StandardSchemaV1.InferOutput<Schema>, StandardSchemaV1.InferInput<Schema>>
-      : ConfigWatcher
-  >;
+    options?: WatcherOptions<C> &
+      WatcherOptions & {
+        readonly schema?: Schema;
+        readonly default?:
+          | (Schema extends StandardSchemaV1 ? StandardSchemaV1.InferInput<Schema> : CodecValue<C>)
+          | undefined;
+      },
+  ): Promise<ConfigWatcher>;
   static async open(
     client: Client,
     path: string,

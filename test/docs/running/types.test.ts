@@ -48,3 +48,15 @@ test("the compiler names a misspelled option of each overloaded function", () =>
   const named = messages.map((message) => /but '(\w+)' does not exist/.exec(message)?.[1] ?? message);
   expect(named).toEqual(calls.map((call) => /timeout|shema/.exec(call)?.[0]));
 });
+
+test("ConfigWatcher.open() does not give the schema's type to a value that may not be validated", () => {
+  const block = blockOf(`
+    import { type Client, ConfigWatcher } from "@quorate/config";
+    import * as z from "zod";
+    declare const client: Client;
+    const schema = z.object({ size: z.number() });
+    const maybe = await ConfigWatcher.open(client, "/c", { schema: process.env["VALIDATE"] ? schema : undefined });
+    const always = await ConfigWatcher.open(client, "/c", { schema, codec: JSON.parse('"yaml"') });
+    console.log(maybe.value.size, always.value.size);`);
+  expect(typeErrors([block], manualConfig)).toEqual([expect.stringContaining("'maybe.value' is of type 'unknown'")]);
+});
