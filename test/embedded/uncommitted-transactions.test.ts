@@ -131,6 +131,19 @@ test("a task ignores the transaction of a task that threw under the same znode",
   expect(warnings).toEqual([]);
 });
 
+test("a run() that rejects because the lock was lost leaves the warning for a later mistake", async () => {
+  const stopsWhenLost = async (lease: Lease): Promise<void> => {
+    lease.transaction().set("/data", "new");
+    await new Promise((resolve) => {
+      lease.signal.addEventListener("abort", resolve);
+      server.expireSession(client.session.id);
+    });
+  };
+  await expect(new Mutex(client, "/lost").run(stopsWhenLost)).rejects.toMatchObject({ code: "LEASE_LOST" });
+  await new Mutex(client, "/it").run(forgets);
+  expect(warnings).toEqual([expect.stringContaining("lock /it")]);
+});
+
 test("a commit() that rejects because the lease was released counts as a commit", async () => {
   await new Mutex(client, "/it", { handOffs: 4 })
     .run(async (lease) => {

@@ -153,8 +153,8 @@ export abstract class Lock<Options extends CallOptions = CallOptions, Held exten
     }
     try {
       const result = await untilGraceEnds(lease, callback(lease));
-      warnIfUncommitted(lease, this.#subject, this.client);
       lease.assertHeld();
+      warnIfUncommitted(lease, this.#subject, this.client);
       return result;
     } finally {
       await lease[Symbol.asyncDispose]();
