@@ -235,3 +235,11 @@ test.each([{ lockDelayMs: 5 }, { reentrant: true }, { onSuspended: "abort" }, { 
     await expect(acquiring).rejects.toMatchObject({ code: "INVALID_ARGUMENT" });
   },
 );
+
+test("config.set() rejects the option key, and keeps the other keys", async () => {
+  await using config = await ConfigWatcher.open(client, "/with-keys", { default: {} });
+  await config.set({ a: 1, b: 2 });
+  const options = { timeoutMs: 60_000, key: "a" };
+  await expect(config.set(5, options)).rejects.toThrow('set has no option "key"');
+  expect(config.value).toEqual({ a: 1, b: 2 });
+});

@@ -18,8 +18,9 @@ export const ignorableOptions: ReadonlySet<string> = words(`
 `);
 
 /**
- * Options that only the client's own operations ignore. On a recipe's call, such an option is probably misplaced:
- * `mutex.run(callback, { timeoutMs, lockDelayMs })` would run without the delay, which is an option of the constructor.
+ * Options that only plain reads and writes ignore: the client's own operations, and a recipe's calls of the same names.
+ * On another call, such an option is probably misplaced: `mutex.run(callback, { timeoutMs, lockDelayMs })` would run
+ * without the delay, which is an option of the constructor.
  */
 const recipeOptions = words(`
   onSuspended drainTimeoutMs minDurationMs reentrant handOffs lockDelayMs extraLockPatterns admit stripes
@@ -33,6 +34,8 @@ const recipeOptions = words(`
 
 /** Whether the call with this `op` may ignore another call's option. */
 export function mayIgnore(op: string, name: string): boolean {
+  // `config.set(5, { key: "a" })` reads as a write of one key, but would replace the whole value.
+  if (op === "set" && name === "key") return false;
   if (recipeOptions.has(name)) return plainReads.has(op) || plainWrites.has(op);
   return ignorableOptions.has(name) || safetyOptions.get(name)?.isIrrelevantTo(op) === true;
 }
