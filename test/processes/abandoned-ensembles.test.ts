@@ -1,8 +1,8 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtemp, readdir, rm } from "node:fs/promises";
+import { mkdtemp, readdir, rm, symlink } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import type { EnsembleProvider } from "@quorate/testing";
 import { build } from "rolldown";
 import { expect, onTestFinished, test } from "vitest";
@@ -24,12 +24,20 @@ async function temporaryDirectory(): Promise<string> {
   return directory;
 }
 
-async function expectNoLeftovers(directory: string): Promise<void> {
+/** The environment of a process that starts an ensemble. Testcontainers' reaper would hide a failure of the watchdog. */
+function ownerEnvironment(directory: string, provider: EnsembleProvider): NodeJS.ProcessEnv {
+  const labels = { "org.quorate.run": process.env["QUORATE_TEST_RUN"] ?? "none", "org.quorate.test": directory };
+  const ensemble = JSON.stringify({ nodes: 1, provider, labels });
+  return { ...process.env, TMPDIR: directory, TESTCONTAINERS_RYUK_DISABLED: "true", ENSEMBLE: ensemble };
+}
+
+async function expectNoLeftovers(directory: string, provider: EnsembleProvider): Promise<void> {
   await eventually(async () => {
     expect(await descendants(directory)).toEqual([]);
     return true;
   });
   expect((await readdir(directory)).filter((name) => name.startsWith("quorate-ensemble-"))).toEqual([]);
+  if (provider === "docker") expect(await dockerLeftovers(`org.quorate.test=${directory}`)).toEqual([]);
 }
 
 type Ending = "a test's timeout" | "a hook's timeout" | "Ctrl-C" | "SIGKILL" | "SIGKILL of the process group";
@@ -48,14 +56,7 @@ test.for(cases.filter(([, provider]) => providers.includes(provider)))(
   "%s leaves nothing of an ensemble (provider %s, pool %s)",
   async ([ending, provider, pool]) => {
     const directory = await temporaryDirectory();
-    const labels = { "org.quorate.run": process.env["QUORATE_TEST_RUN"] ?? "none", "org.quorate.test": directory };
-    const env = {
-      ...process.env,
-      TMPDIR: directory,
-      TESTCONTAINERS_RYUK_DISABLED: "true",
-      ENSEMBLE: JSON.stringify({ nodes: 1, provider, labels }),
-      HANGS_IN: /(test|hook)'s timeout/.exec(ending)?.[1],
-    };
+    const env = { ...ownerEnvironment(directory, provider), HANGS_IN: /(test|hook)'s timeout/.exec(ending)?.[1] };
     const root = join(import.meta.dirname, "abandoning");
     const args = ["node_modules/vitest/vitest.mjs", "run", "--root", root, "--pool", pool, "--no-cache"];
     const vitest = spawn(process.execPath, args, { env, detached: true, stdio: ["ignore", "pipe", "ignore"] });
@@ -70,15 +71,15 @@ test.for(cases.filter(([, provider]) => providers.includes(provider)))(
     else if (ending === "SIGKILL of the process group") process.kill(-pid, "SIGKILL");
     await exited;
 
-    await expectNoLeftovers(directory);
-    if (provider === "docker") expect(await dockerLeftovers(`org.quorate.test=${directory}`)).toEqual([]);
+    await expectNoLeftovers(directory, provider);
   },
 );
 
-test.runIf(providers.includes("process"))(
-  "process.exit() leaves no Java server if a bundler has replaced async functions with its helpers",
-  async () => {
+test.for(providers)(
+  "process.exit() leaves nothing if a bundler has replaced async functions with its helpers (provider %s)",
+  async (provider) => {
     const directory = await temporaryDirectory();
+    await symlink(resolve("node_modules"), join(directory, "node_modules"));
     const file = join(directory, "exits.mjs");
     await build({
       input: join(import.meta.dirname, "abandoning/exits.ts"),
@@ -88,8 +89,8 @@ test.runIf(providers.includes("process"))(
       output: { dir: directory, entryFileNames: "[name].mjs", chunkFileNames: "[name].mjs" },
       logLevel: "silent",
     });
-    const owner = spawn(process.execPath, [file], { env: { ...process.env, TMPDIR: directory }, stdio: "inherit" });
+    const owner = spawn(process.execPath, [file], { env: ownerEnvironment(directory, provider), stdio: "inherit" });
     expect(await once(owner, "exit")).toEqual([0, null]);
-    await expectNoLeftovers(directory);
+    await expectNoLeftovers(directory, provider);
   },
 );

@@ -1,3 +1,3 @@
 import { ZooKeeperEnsemble } from "@quorate/testing";
 
-void ZooKeeperEnsemble.start({ nodes: 1, provider: "process" }).then(() => process.exit());
+void ZooKeeperEnsemble.start(JSON.parse(process.env["ENSEMBLE"] ?? "")).then(() => process.exit());

@@ -2,7 +2,8 @@ import { type ChildProcess, spawn } from "node:child_process";
 
 /**
  * Removes what an ensemble has left. Only its source text reaches the watchdog, so it must not refer to anything outside
- * itself, and loads modules with `load`. It must not name an inner function either: some compilers add a helper for that.
+ * itself, and loads modules with `load`. It must not be `async` or name an inner function either: some compilers add a
+ * helper for these.
  */
 export type CleanUp<State> = (load: NodeJS.Require, state: State) => Promise<void>;
 

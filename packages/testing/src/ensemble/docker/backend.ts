@@ -209,17 +209,23 @@ export async function removeLabelled(client: ContainerRuntimeClient, label: stri
  * Runs in the watchdog: see `CleanUp`. Testcontainers' own reaper may be disabled, and otherwise waits for all processes
  * that share it.
  */
-async function removeLeftovers(load: NodeJS.Require, label: string): Promise<void> {
+function removeLeftovers(load: NodeJS.Require, label: string, pass = 1, wasEmpty = false): Promise<void> {
   const testcontainers = load("testcontainers") as typeof import("testcontainers");
-  const { dockerode } = (await testcontainers.getContainerRuntimeClient()).container;
   const filters = { label: [label] };
-  // Docker may still be creating a container for the owner, so look until two passes in a row find nothing.
-  for (let pass = 0, emptyPasses = 0; pass < 30 && emptyPasses < 2; pass++) {
-    const containers = await dockerode.listContainers({ all: true, filters });
-    await Promise.allSettled(containers.map(({ Id }) => dockerode.getContainer(Id).remove({ force: true, v: true })));
-    const networks = await dockerode.listNetworks({ filters });
-    await Promise.allSettled(networks.map(({ Id }) => dockerode.getNetwork(Id).remove()));
-    emptyPasses = containers.length + networks.length === 0 ? emptyPasses + 1 : 0;
-    await new Promise((resolve) => setTimeout(resolve, 1_000));
-  }
+  return testcontainers.getContainerRuntimeClient().then(({ container: { dockerode } }) => {
+    const listing = Promise.all([
+      dockerode.listContainers({ all: true, filters }),
+      dockerode.listNetworks({ filters }),
+    ]);
+    return listing.then(([containers, networks]) => {
+      // Docker may still be creating a container for the owner, so poll until two passes in a row find nothing.
+      const isEmpty = containers.length + networks.length === 0;
+      if ((isEmpty && wasEmpty) || pass > 30) return undefined;
+      const removals = containers.map(({ Id }) => dockerode.getContainer(Id).remove({ force: true, v: true }));
+      return Promise.allSettled(removals)
+        .then(() => Promise.allSettled(networks.map(({ Id }) => dockerode.getNetwork(Id).remove())))
+        .then(() => new Promise((resolve) => setTimeout(resolve, 1_000)))
+        .then(() => removeLeftovers(load, label, pass + 1, isEmpty));
+    });
+  });
 }

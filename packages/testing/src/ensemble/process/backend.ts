@@ -125,7 +125,7 @@ interface Leftovers {
   readonly pids: readonly number[];
 }
 
-/** Runs in the watchdog: see `CleanUp`. It is not `async`, which a bundler for an old target turns into a helper. */
+/** Runs in the watchdog: see `CleanUp`. */
 function removeLeftovers(load: NodeJS.Require, { directory, pids }: Leftovers): Promise<void> {
   for (const pid of pids) {
     try {
