@@ -56,7 +56,7 @@ export class Mutex extends Lock<AcquireOptions> {
     const attempt = mutexAttempt(client, this.#queue, options, this.onSuspended);
     const acquirer =
       handOffs === undefined ? basicAcquirer(client, attempt) : handOffAcquirer(client, this.#queue, attempt, handOffs);
-    this.#acquirer = this.#owners === undefined ? acquirer : withReentrancy(acquirer, this.#owners);
+    this.#acquirer = this.#owners === undefined ? acquirer : withReentrancy(acquirer, this.#owners, client);
   }
 
   /**

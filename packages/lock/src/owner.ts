@@ -1,5 +1,5 @@
 import { AsyncLocalStorage } from "node:async_hooks";
-import type { Lease } from "@quorate/core";
+import type { Lease, LeaseLostError, Session } from "@quorate/core";
 import { acquireWithin, isPromise } from "@quorate/core/internal";
 import { type CallOptions } from "@quorate/core/recipe";
 import type { LockRunOptions } from "./lock.ts";
@@ -41,11 +41,18 @@ export class OwnerScope {
   /**
    * Calls `acquire`. Inside a `run()` of the same owner, the lease inherits that call's `runTimeoutMs`.
    *
-   * @throws LeaseLostError if that timeout has passed
+   * @throws LeaseLostError if that call has lost the lock, or its timeout has passed
    */
   acquire<Held extends Lease | undefined>(owner: unknown, acquire: () => Promise<Held>): Promise<Held> {
     const isEnclosing = (run: Run): boolean => run.scope === this && run.isActive && Object.is(run.owner, owner);
-    return acquireWithin(contexts.getStore()?.runs.findLast(isEnclosing)?.lease, acquire);
+    const enclosing = contexts.getStore()?.runs.findLast(isEnclosing)?.lease;
+    try {
+      enclosing?.assertHeld();
+    } catch (error) {
+      // A callback may release or downgrade its lease, and then acquire the lock again.
+      if ((error as LeaseLostError).reason !== "released") return Promise.reject(error);
+    }
+    return acquireWithin(enclosing, acquire);
   }
 
   /** Runs `callback` as an owner of this lock only, and only until it settles. */
@@ -60,6 +67,14 @@ export class OwnerScope {
       run.isActive = false;
     }
   }
+}
+
+/**
+ * Whether a lease was lost through `onSuspended: "abort"` in a session that is still alive. Its znode then stays until
+ * the owner releases it, so an owner that enqueued again would wait for itself.
+ */
+export function isLostWithZnode({ signal }: Lease, session: Session | undefined): boolean {
+  return (signal.reason as LeaseLostError | undefined)?.reason === "suspended" && session?.signal.aborted === false;
 }
 
 /**

@@ -10,7 +10,7 @@ import {
   LinkedQueue,
   nodeName,
   type OptionNames,
-  onAbort,
+  onceAborted,
   sharePosition,
   znodeExists,
 } from "@quorate/core/internal";
@@ -26,7 +26,7 @@ import {
 } from "@quorate/core/recipe";
 import { contenderData, type LockContender, readContenders } from "./contender.ts";
 import { Lock, type LockOptions, type LockRunOptions, lockOptions } from "./lock.ts";
-import { OwnerScope, withOwner } from "./owner.ts";
+import { isLostWithZnode, OwnerScope, withOwner } from "./owner.ts";
 
 /** A process that holds a read-write lock or waits for it. */
 export interface ReadWriteContender extends LockContender {
@@ -303,19 +303,21 @@ export class OwnedHolds {
   readonly #holds = new Map<unknown, LinkedQueue<SessionHold>>();
   readonly #byLease = new WeakMap<NodeLease, SessionHold>();
 
-  /** Ignores a hold that only remains so that its callback can stop after `runTimeoutMs`. */
+  /** Ignores a hold of an ended session, and one that only remains so that its callback can stop after `runTimeoutMs`. */
   of(owner: unknown): SessionHold | undefined {
-    return this.#holds.get(owner)?.find(({ lease }) => !hasTimedOut(lease));
+    return this.#holds.get(owner)?.find(({ lease, session }) => !session.signal.aborted && !hasTimedOut(lease));
   }
 
-  /** Keeps the hold until it is lost or removed. */
+  /** Keeps the hold until it is removed, or lost together with its znode. */
   add(owner: unknown, hold: SessionHold): void {
-    if (owner === undefined || hold.lease.signal.aborted) return;
+    if (owner === undefined) return;
     const holds = this.#holds.get(owner) ?? new LinkedQueue();
     holds.add(hold);
     this.#holds.set(owner, holds);
     this.#byLease.set(hold.lease, hold);
-    onAbort(hold.lease.signal, () => this.remove(owner, hold.lease));
+    onceAborted(hold.lease.signal, () => {
+      if (!isLostWithZnode(hold.lease, hold.session)) this.remove(owner, hold.lease);
+    });
   }
 
   remove(owner: unknown, lease: NodeLease): void {

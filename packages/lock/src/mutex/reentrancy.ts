@@ -1,12 +1,12 @@
-import type { Lease } from "@quorate/core";
+import type { Client, Lease, Session } from "@quorate/core";
 import { hasTimedOut, LinkedQueue, timers, WaiterQueue } from "@quorate/core/internal";
-import type { OwnerScope } from "../owner.ts";
+import { isLostWithZnode, type OwnerScope } from "../owner.ts";
 import type { Acquirer } from "./layers.ts";
 import { LeaseHandle } from "./lease-handle.ts";
 
 /** Lets the owner of a mutex acquire it again without waiting. Calls without an owner go straight through. */
-export function withReentrancy(inner: Acquirer, owners: OwnerScope): Acquirer {
-  const holds = new ReentrantHolds();
+export function withReentrancy(inner: Acquirer, owners: OwnerScope, client: Client): Acquirer {
+  const holds = new ReentrantHolds(client);
   return (options, signal, waits) => {
     const owner = owners.ownerOf(options);
     const acquire = (): Promise<Lease | undefined> => inner(options, signal, waits);
@@ -21,6 +21,11 @@ export class ReentrantHolds {
   readonly #acquiring = new Map<unknown, boolean>();
   /** The calls that wait for that acquisition. */
   readonly #followers = new Map<unknown, WaiterQueue>();
+  readonly #client: Client | undefined;
+
+  constructor(client?: Client) {
+    this.#client = client;
+  }
 
   /**
    * Enters the owner's hold, and acquires the lock if there is none. Of several concurrent calls, one acquires and the
@@ -28,7 +33,7 @@ export class ReentrantHolds {
    *
    * @returns undefined if `acquire` returns undefined, or if `waits` is false and the owner is already waiting for the
    *   lock
-   * @throws the signal's reason; the errors of `acquire`
+   * @throws LeaseLostError if the call would wait for the owner's lost hold; the signal's reason; the errors of `acquire`
    */
   async enter(
     owner: unknown,
@@ -41,8 +46,9 @@ export class ReentrantHolds {
       await this.#waitForAcquisition(owner, signal);
     }
     const entered = this.#holds.get(owner);
-    if (entered?.canEnter === true) {
+    if (entered?.isOwned === true) {
       this.#wake(owner, "all");
+      entered.lease.assertHeld();
       return entered.enter();
     }
     this.#acquiring.set(owner, waits);
@@ -51,7 +57,7 @@ export class ReentrantHolds {
       const lease = await acquire();
       wakesAll = true;
       if (lease === undefined) return lease;
-      const hold = new SharedHold(lease, () => {
+      const hold = new SharedHold(lease, this.#client?.session, () => {
         if (this.#holds.get(owner) === hold) this.#holds.delete(owner);
       });
       this.#holds.set(owner, hold);
@@ -85,23 +91,28 @@ export class ReentrantHolds {
 
 /** A reference-counted lease, released with its last handle. */
 class SharedHold {
-  readonly #lease: Lease;
+  readonly lease: Lease;
+  readonly #session: Session | undefined;
   readonly #onEnd: () => void;
   readonly #handles = new LinkedQueue<Lease>();
 
-  constructor(lease: Lease, onEnd: () => void) {
-    this.#lease = lease;
+  constructor(lease: Lease, session: Session | undefined, onEnd: () => void) {
+    this.#session = session;
+    this.lease = lease;
     this.#onEnd = onEnd;
   }
 
-  /** False if the lock is lost, or is only held so that callbacks can stop after their `runTimeoutMs`. */
-  get canEnter(): boolean {
-    const usable = this.#handles.find((handle) => !hasTimedOut(handle));
-    return usable !== undefined && timers.performance.now() < this.#lease.validUntil;
+  /**
+   * Whether the znode stays until the owner releases it. If it does not, the owner may enqueue again: the znode is
+   * deleted, ends with its session, or only remains so that callbacks can stop after their `runTimeoutMs`.
+   */
+  get isOwned(): boolean {
+    if (this.#handles.find((handle) => !hasTimedOut(handle)) === undefined) return false;
+    return timers.performance.now() < this.lease.validUntil || isLostWithZnode(this.lease, this.#session);
   }
 
   enter(): Lease {
-    const handle: Lease = new LeaseHandle(this.#lease, () => this.#leave(handle));
+    const handle: Lease = new LeaseHandle(this.lease, () => this.#leave(handle));
     this.#handles.add(handle);
     return handle;
   }

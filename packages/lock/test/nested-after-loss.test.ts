@@ -1,0 +1,91 @@
+import { describe, expect, it } from "vitest";
+import { rejection, trackSettled } from "../../../test/support/fake/turns.ts";
+import { Mutex } from "../src/mutex.ts";
+import { ReadWriteLock } from "../src/read-write-lock.ts";
+import { type Contender, serveAll } from "./support/contender.ts";
+import { withThreeContenders } from "./support/three-contenders.ts";
+
+let a: Contender;
+withThreeContenders(({ contenders }) => {
+  [a] = contenders;
+});
+
+const onSuspended = "abort";
+const owner = "job";
+const suspended = { code: "LEASE_LOST", reason: "suspended" };
+
+/** Serves the requests of a call, which must not wait for a lock. */
+async function served<T>(call: Promise<T>): Promise<T> {
+  const tracked = trackSettled(call);
+  await serveAll(a);
+  expect(tracked.state).not.toBe("pending");
+  return call;
+}
+
+async function reconnect(): Promise<void> {
+  await a.session.disconnect();
+  await a.session.connect();
+}
+
+describe.each([
+  ["mutex", "mutex"],
+  ["handOffs", "handOffs"],
+  ["write", "write"],
+  ["read", "write"],
+  ["read", "read"],
+] as const)("%s nested in %s", (innerName, outerName) => {
+  function locks() {
+    const { read, write } = new ReadWriteLock(a.client, "/l", { onSuspended });
+    const mutex = new Mutex(a.client, "/l", { onSuspended, reentrant: true });
+    const handOffs = new Mutex(a.client, "/l", { onSuspended, reentrant: true, handOffs: 5 });
+    const all = { read, write, mutex, handOffs };
+    return { inner: all[innerName], outer: all[outerName] };
+  }
+
+  it.each([
+    ["suspended", reconnect],
+    ["session-ended", () => a.loseSession()],
+  ])("run() rejects if its caller has lost the lock with the reason %s", async (reason, lose) => {
+    const { inner, outer } = locks();
+    let [proceed, calls] = [() => {}, 0];
+    const running = rejection(
+      outer.run(async () => {
+        await new Promise<void>((resolve) => void (proceed = resolve));
+        await inner.run(() => calls++);
+      }),
+    );
+    await serveAll(a);
+    await lose();
+    proceed();
+    expect(await served(running)).toMatchObject({ code: "LEASE_LOST", reason });
+    expect([calls, await served(a.client.children("/l"))]).toEqual([0, []]);
+  });
+
+  it("acquire() rejects after a reconnect, until the owner releases its lost lease", async () => {
+    const { inner, outer } = locks();
+    const lost = await served(outer.acquire({ owner }));
+    await reconnect();
+    await expect(served(inner.acquire({ owner }))).rejects.toMatchObject(suspended);
+    await served(lost.release());
+    (await served(inner.acquire({ owner }))).assertHeld();
+  });
+
+  it("acquire() succeeds in the next session, even if the owner never releases its lost lease", async () => {
+    const { inner, outer } = locks();
+    const { fencingToken } = await served(outer.acquire({ owner }));
+    await reconnect();
+    await a.loseSession();
+    expect((await served(inner.acquire({ owner }))).fencingToken).toBeGreaterThan(fencingToken);
+  });
+
+  it("run() succeeds after its caller has released the lease", async () => {
+    const { inner, outer } = locks();
+    let calls = 0;
+    const running = outer.run(async (lease) => {
+      await lease.release();
+      await inner.run(() => calls++);
+    });
+    await expect(served(running)).rejects.toMatchObject({ reason: "released" });
+    expect(calls).toBe(1);
+  });
+});
