@@ -28,7 +28,12 @@ export { Notifier } from "./async/notifier.ts";
 export { isPromise, type MaybePromise } from "./async/promises.ts";
 export { WaiterQueue } from "./async/waiter-queue.ts";
 export { NodeStore, overwrittenNodes, unknownStat } from "./cache/cached-node.ts";
-export { ChangeStreams, eagerDeletesAbove, onStaleChange, probesWhenSettling } from "./cache/znode-cache.ts";
+export {
+  ChangeStreams,
+  eagerDeletesAbove,
+  onStaleChange,
+  probesWhenSettling,
+} from "./cache/znode-cache.ts";
 export { drainOf } from "./client/drain.ts";
 export { RunningJob } from "./client/running-job.ts";
 export { inBackground, onBehalfOf, recordCaller } from "./diagnostics/callers.ts";
@@ -108,6 +113,7 @@ export { isFresh, isSameWrite, readBase } from "./recipe/write-base.ts";
 export { type Backoff, type BackoffOptions, backoffMs, resolveBackoff, transientBackoffMs } from "./retry/backoff.ts";
 export { defaultContenderId, defaultParticipantId } from "./runtime/default-id.ts";
 export { isError, isPlainObject, messageOf } from "./runtime/realm.ts";
+export { peek, peekState } from "./session/peek.ts";
 export { batched, lastConfirmedAt } from "./session/session.ts";
 export { type ClockMemory, elapsedSince, resetClock, swapClockMemory, wallClockMs } from "./time/clock.ts";
 export { durationUnitsMs, parseDurationMs } from "./time/duration.ts";

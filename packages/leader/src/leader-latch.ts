@@ -19,6 +19,7 @@ import {
   logLateError,
   type OptionNames,
   onceAborted,
+  peekState,
   resolveDrainTimeoutMs,
   signalOptionNames,
   stoppable,
@@ -281,7 +282,7 @@ export class LeaderLatch {
     try {
       for (;;) yield* this.#oneTerm(await this.#win(options), options.signal, abandon);
     } catch (error) {
-      if (this.#client.state !== "closed" || !(error instanceof ClosedError)) throw error;
+      if (peekState(this.#client) !== "closed" || !(error instanceof ClosedError)) throw error;
     } finally {
       this.#isContending = false;
     }

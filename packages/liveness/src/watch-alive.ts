@@ -10,6 +10,7 @@ import {
   type OptionNames,
   onStaleChange,
   parentPath,
+  peekState,
   stoppable,
   timers,
   unknownStat,
@@ -85,7 +86,7 @@ async function* watch(
     // Record the changes that the cache has just caught up with, before any status counts as certain again.
     const isRecovering = !tracker.isCertain && !cache.stale;
     if (isRecovering) await new Promise<void>((resolve) => timers.setImmediate(resolve));
-    if (changes.isOver || client.state === "closed") break;
+    if (changes.isOver || peekState(client) === "closed") break;
     const now = timers.performance.now();
     tracker.setCertain(!cache.stale, now);
     const liveness = tracker.next(now);

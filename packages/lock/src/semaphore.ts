@@ -7,6 +7,7 @@ import {
   invalidArgument,
   joinPath,
   type OptionNames,
+  peek,
 } from "@quorate/core/internal";
 import {
   acquireLease,
@@ -189,7 +190,7 @@ export class Semaphore extends Lock<SemaphoreAcquireOptions> {
     gate: NodeLease,
     signal: AbortSignal | undefined,
   ): Promise<Lease | undefined> {
-    gate.assertHeld();
+    peek(() => gate.assertHeld());
     const taken = await this.#permits.take(session, permits, signal);
     const leases = taken?.map(
       ({ path, stat }) =>

@@ -1,5 +1,5 @@
 import type { Client, Logger } from "@quorate/core";
-import { backoffMs, drainOf, pause, timers, validatePath, warnIfUncommitted } from "@quorate/core/internal";
+import { backoffMs, drainOf, pause, peekState, timers, validatePath, warnIfUncommitted } from "@quorate/core/internal";
 import { LeaderLatch, type LeaderLatchOptions, type Term } from "@quorate/leader";
 import { Schedule, type ScheduleOptions } from "@quorate/schedule";
 import { eagerResult, instanceMethod, type Method, methodName } from "./method.ts";
@@ -126,7 +126,7 @@ const restartBackoff = { initialMs: 1_000, maxMs: 30_000, jitter: 0 };
 
 function withRestarts(name: string, client: Client, attempt: Job["run"]): Job["run"] {
   return async (signal) => {
-    const isStopped = (): boolean => signal.aborted || client.state === "closed";
+    const isStopped = (): boolean => signal.aborted || peekState(client) === "closed";
     for (let retries = 0; !isStopped(); retries++) {
       const startedAt = timers.performance.now();
       try {
@@ -140,7 +140,7 @@ function withRestarts(name: string, client: Client, attempt: Job["run"]): Job["r
         await pause(delayMs, signal);
       }
     }
-    if (signal.aborted || client.state !== "closed") return;
+    if (signal.aborted || peekState(client) !== "closed") return;
     const error = await client.closed;
     client.logger.error(`${name} stopped: the client is closed`, error && { error });
   };

@@ -55,7 +55,7 @@ function recordOperations(meter: Meter): () => void {
  */
 function whenCurrent(clients: ReadonlySet<Client>, counts: Counts): ObservableCallback {
   return async (result) => {
-    for (const client of clients) if (client.state === "lost") for await (const _ of client.states()) break;
+    for (const client of clients) for await (const _ of client.states()) break;
     counts.report(result);
   };
 }

@@ -6,6 +6,8 @@ import {
   type NodeLease,
   nodeName,
   pause,
+  peek,
+  peekState,
   RunningJob,
   RunTimeout,
   ServerClock,
@@ -152,7 +154,7 @@ export class Participant {
         commit: async (writes: readonly VersionedWrite[], callOptions: CallOptions) => {
           const transaction = lease.transaction();
           for (const write of writes) transaction.set(write.path, write.data, { version: write.version });
-          return statAt(await transaction.set(lease.path, id).commit(callOptions), 0);
+          return statAt(await peek(() => transaction.set(lease.path, id).commit(callOptions)), 0);
         },
       };
       const changed = this.#watch.nextChange(session);
@@ -187,7 +189,7 @@ export class Participant {
         if (step.until === Number.POSITIVE_INFINITY) this.#warnOfExhaustion();
         await this.#waitUntil(step.until, lease, session, changed);
       }
-      lease.assertHeld();
+      peek(() => lease.assertHeld());
       if (step?.kind === "wait" && (await shouldYield())) break;
     }
     return undefined;
@@ -229,13 +231,14 @@ export class Participant {
   }
 
   async #touch(lease: NodeLease): Promise<Stat> {
-    return statAt(await lease.transaction().set(lease.path, this.#job.id).commit(unlessAborted(this.#job.signal)), 0);
+    const transaction = lease.transaction().set(lease.path, this.#job.id);
+    return statAt(await peek(() => transaction.commit(unlessAborted(this.#job.signal))), 0);
   }
 
   async #run(lease: NodeLease, session: Session, run: ClaimedRun): Promise<void> {
     const { path, callback, settings } = this.#job;
     const { runTimeoutMs } = settings;
-    lease.assertHeld();
+    peek(() => lease.assertHeld());
     const timeout = runTimeoutMs === undefined ? undefined : new RunTimeout(runTimeoutMs, lease.signal, path);
     const job = new RunningJob(drainOf(this.#job.client));
     const details = { at: run.at, triggered: run.trigger !== undefined };
@@ -280,7 +283,7 @@ export class Participant {
       // `onOverlap` needs the real end.
       if (isFailed && wasRunning) await this.#record(lease, run, "failed", { error: error?.message });
     }
-    lease.assertHeld();
+    peek(() => lease.assertHeld());
   }
 
   #describe({ at }: ClaimedRun): string {
@@ -325,7 +328,7 @@ export class Participant {
       client,
       action: `record the end of a run of schedule ${path}`,
       // During a shutdown, the retries continue for as long as the lease is held.
-      shouldRetry: () => client.state !== "closed" && !(signal?.aborted === true && lease.signal.aborted),
+      shouldRetry: () => peekState(client) !== "closed" && !(signal?.aborted === true && lease.signal.aborted),
     });
   }
 

@@ -8,6 +8,7 @@ import {
   drainOf,
   invalidArgument,
   type OptionNames,
+  peekState,
   requireCapability,
   resolveRunTimeoutMs,
   signalOptionNames,
@@ -154,11 +155,11 @@ export class Schedule {
         client,
         signal,
         action: `run schedule ${path}`,
-        shouldRetry: (error) => client.state !== "closed" && !(error instanceof ScheduleInvalidError),
+        shouldRetry: (error) => peekState(client) !== "closed" && !(error instanceof ScheduleInvalidError),
       });
     } catch (error) {
       if (isAborted()) return;
-      if (client.state !== "closed") throw error;
+      if (peekState(client) !== "closed") throw error;
       throw new ClosedError(`run ${path}: the client was closed`, { op: "run", path, cause: error });
     } finally {
       participant.close();

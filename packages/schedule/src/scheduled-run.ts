@@ -3,6 +3,7 @@ import {
   BorrowedLease,
   type NodeLease,
   onAbort,
+  peek,
   type RunTimeout,
   timers,
   warnIfUncommitted,
@@ -46,7 +47,7 @@ export async function invoke(
   { at, triggered }: { readonly at: Date; readonly triggered: boolean },
   timeout: RunTimeout | undefined,
 ): Promise<CallbackResult> {
-  const overdueMs = (): number => timers.performance.now() - lease.validUntil;
+  const overdueMs = (): number => timers.performance.now() - peek(() => lease.validUntil);
   let reportedAfterMs: number | undefined;
   let isObserved = false;
   let isChecked = false;

@@ -7,6 +7,7 @@ import {
   logLateError,
   type NodeLease,
   pause,
+  peek,
   type SuspendedPolicy,
   timers,
   untilAborted,
@@ -169,7 +170,7 @@ async function runWithRestarts(job: Job, shard: HeldShard, backoff: BackoffOptio
       attempt.close();
       // After a pause of the process, this timer can fire before the one that reports the loss of the lease.
       do await pause(delayMs, shard.signal);
-      while (!shard.signal.aborted && !shard.isHeld);
+      while (!shard.signal.aborted && !peek(() => shard.isHeld));
     }
   }
 }

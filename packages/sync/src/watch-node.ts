@@ -1,5 +1,5 @@
 import { type Client, type Znode } from "@quorate/core";
-import { retryIdempotent } from "@quorate/core/internal";
+import { peekState, retryIdempotent } from "@quorate/core/internal";
 import { ignoreNoNode, readNewest } from "@quorate/core/recipe";
 
 /**
@@ -28,7 +28,7 @@ export async function* watchNode(
       yield node;
     } while ((await events.next()).done !== true);
   } catch (error) {
-    if (client.state !== "closed") throw error;
+    if (peekState(client) !== "closed") throw error;
   } finally {
     void watch.close();
   }

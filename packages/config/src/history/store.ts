@@ -17,6 +17,7 @@ import {
   isSameWrite,
   joinPath,
   parentPath,
+  peekState,
   readBase,
   unknownStat,
   type WriteOutcome,
@@ -173,11 +174,11 @@ export class HistoryStore {
     // The servers do not return the stat of a znode that a transaction created. The history has it, even if the znode
     // has changed since.
     const client = this.#client;
-    const shouldRetry = (): boolean => client.state === "connected";
+    const shouldRetry = (): boolean => peekState(client) === "connected";
     const retrying = { client, action: `read the stat of ${path}`, signal: callOptions.signal, shouldRetry };
     const now = await retryTransient(() => this.load(callOptions), retrying).catch((cause: unknown) => {
       // The read's own error would say that nothing was applied.
-      const Failure = client.state === "closed" ? ClosedError : ConnectionLossError;
+      const Failure = peekState(client) === "closed" ? ClosedError : ConnectionLossError;
       throw new Failure(`failed to read the stat of ${path} after creating it`, { path, cause, outcome: "unknown" });
     });
     const own = this.#outcomeOf(id, base, now);

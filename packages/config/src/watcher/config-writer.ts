@@ -1,5 +1,13 @@
 import { BadVersionError, type Client, ClosedError, NoNodeError, type Znode } from "@quorate/core";
-import { type EncodedValue, ErrorCode, isSameWrite, quorumRead, readBase, timers } from "@quorate/core/internal";
+import {
+  type EncodedValue,
+  ErrorCode,
+  isSameWrite,
+  peekState,
+  quorumRead,
+  readBase,
+  timers,
+} from "@quorate/core/internal";
 import { type CallOptions, TypedValue } from "@quorate/core/recipe";
 import type { Syntax } from "../editing/syntax.ts";
 import { ConfigInvalidError } from "../errors.ts";
@@ -194,7 +202,7 @@ export class ConfigWriter<Value, Input> {
 
   #assertOpen(op: string): void {
     const { client, live } = this.#options;
-    if (live.isEnded || client.state === "closed") {
+    if (live.isEnded || peekState(client) === "closed") {
       throw new ClosedError(`${op} ${this.#path}: the config watcher is closed`, {
         op,
         path: this.#path,

@@ -135,11 +135,12 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
 
   /**
    * The current state of the connection. It reads the clock, so it is `lost` after the session's deadline even if the
-   * process was frozen or the event loop was blocked.
+   * process was frozen or the event loop was blocked. A session that it has reported as `lost` never continues.
    */
   get state(): ConnectionState {
     const state = this.#state.value;
-    return (state === "connected" || state === "suspended") && this.#core.isOverdue ? "lost" : state;
+    const isOverdue = (state === "connected" || state === "suspended") && this.#core.isOverdue;
+    return isOverdue && this.#core.finalizeDeadline() ? "lost" : state;
   }
 
   /**

@@ -2,6 +2,7 @@ import { onAbort } from "../async/abort.ts";
 import { Notifier } from "../async/notifier.ts";
 import type { ServerAddress } from "../driver/driver.ts";
 import { isError } from "../runtime/realm.ts";
+import { peekState } from "../session/peek.ts";
 import type { SessionCore } from "../session/session-core.ts";
 import { timers } from "../time/timers.ts";
 import { findService } from "../transport/service-records.ts";
@@ -42,7 +43,7 @@ export async function followService(host: ServiceFollowerHost, signal: AbortSign
     fullName = (await refresh(host, servers.service, fullName, signal)) ?? fullName;
     const timer = timers.setTimeout(
       notify,
-      client.state === "connected" ? connectedIntervalMs : disconnectedIntervalMs,
+      peekState(client) === "connected" ? connectedIntervalMs : disconnectedIntervalMs,
     );
     await notifier.wait();
     timers.clearTimeout(timer);
@@ -72,7 +73,7 @@ async function refresh(
     return undefined;
   }
   const { fullName, servers: found } = result;
-  const inUse = client.state === "connected" ? core().info?.server : undefined;
+  const inUse = peekState(client) === "connected" ? core().info?.server : undefined;
   const next = inUse === undefined || namesOf(found).includes(formatServer(inUse)) ? found : [...found, inUse];
   if (namesOf(next).join() === namesOf(servers.given).join()) return fullName;
   servers.given = next;

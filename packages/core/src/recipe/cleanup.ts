@@ -3,6 +3,7 @@ import type { Logger } from "../diagnostics/logger.ts";
 import { AbortedError, SessionExpiredError } from "../errors/client-errors.ts";
 import { NoNodeError } from "../errors/server-errors.ts";
 import { beforeLateWrite, type InternalCallOptions } from "../operations/request-executor.ts";
+import { peekState } from "../session/peek.ts";
 import { batched, coreOf, type Session } from "../session/session.ts";
 import { retryInSession } from "./retry.ts";
 
@@ -74,5 +75,5 @@ const cleanupMs = 500;
  * the timeout or abort, unless the client is disconnected.
  */
 export function cleanupTimeoutMs(client: Client): () => number {
-  return () => (client.state === "connected" ? cleanupMs : 0);
+  return () => (peekState(client) === "connected" ? cleanupMs : 0);
 }

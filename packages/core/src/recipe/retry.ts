@@ -16,6 +16,7 @@ import { isPermanentError, isTransientAcrossSessions, isTransientError } from ".
 import { ConnectionLossError, SessionExpiredError, UnsupportedError } from "../errors/client-errors.ts";
 import { isServerUnavailable } from "../errors/outcome.ts";
 import { ServerError } from "../errors/server-errors.ts";
+import { peekState } from "../session/peek.ts";
 import { coreOf, type Session } from "../session/session.ts";
 import { timers } from "../time/timers.ts";
 import { checkClient } from "./check-client.ts";
@@ -70,7 +71,7 @@ export async function retryAcrossSessions<T>(
   let suspect: string | undefined;
   let losses = 0;
   for (;;) {
-    const isReady = client.state === "connected" && coreOf(client.session).canSend && signal?.aborted !== true;
+    const isReady = peekState(client) === "connected" && coreOf(client.session).canSend && signal?.aborted !== true;
     const session = isReady ? client.session : await client.whenConnected({ signal });
     const startedAt = timers.performance.now();
     try {
@@ -78,7 +79,7 @@ export async function retryAcrossSessions<T>(
       if (result !== undefined) return result;
     } catch (error) {
       const isSessionLost = session.signal.aborted || error instanceof SessionExpiredError;
-      if (!isSessionLost || signal?.aborted === true || client.state === "closed") throw error;
+      if (!isSessionLost || signal?.aborted === true || peekState(client) === "closed") throw error;
       const op = timers.performance.now() - startedAt < earlyLossMs ? coreOf(session).lastRequest : undefined;
       losses = op === suspect ? losses + 1 : 1;
       suspect = op;

@@ -39,7 +39,7 @@ export async function confirmSession(session: Session): Promise<void> {
 
 /** False on a read-only server, whose view of a wait queue may be out of date. */
 export function isSessionConfirmed(session: Session): boolean {
-  return timers.performance.now() < session.validUntil && coreOf(session).info?.readOnly !== true;
+  return timers.performance.now() < coreOf(session).validUntil && coreOf(session).info?.readOnly !== true;
 }
 
 /**

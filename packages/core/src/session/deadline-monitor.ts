@@ -9,7 +9,7 @@ import { clampDelay, nextImmediate, timers } from "../time/timers.ts";
  * | ------- | --------------------------------------------------------------------------- | -------------- |
  * | opening | no server has granted the session yet                                       | running; ended |
  * | running | a timer polls the deadline                                                  | overdue; ended |
- * | overdue | a caller found the deadline passed, but unread responses may extend it      | running; ended |
+ * | overdue | a caller found the deadline passed; unread responses extend it unless final | running; ended |
  * | ended   | the deadline no longer moves                                                |                |
  */
 type State =
@@ -41,6 +41,8 @@ export class DeadlineMonitor {
   /** The wall clock and the last acknowledgement when a request last had to check the deadline. */
   #checkedAtWallMs = Number.NaN;
   #checkedAcknowledgement: number | undefined;
+  /** The passed deadline that the application has seen. Responses no longer extend it. */
+  #finalDeadline: number | undefined;
   #timer: ReturnType<typeof setTimeout> | undefined;
 
   constructor(session: DriverSession, marginMs: number | undefined, hooks: DeadlineHooks) {
@@ -53,6 +55,7 @@ export class DeadlineMonitor {
   get validUntil(): number {
     const state = this.#state;
     if (!("info" in state)) return state.validUntil;
+    if (this.#finalDeadline !== undefined) return this.#finalDeadline;
     const { negotiatedTimeoutMs } = state.info;
     return certainUntil(this.#session, negotiatedTimeoutMs, marginOf(negotiatedTimeoutMs, this.#marginMs));
   }
@@ -83,6 +86,13 @@ export class DeadlineMonitor {
     const check = inBackground(() => this.#checkAfterIo());
     this.#state = { kind: "overdue", info: state.info, check };
     return check;
+  }
+
+  /** Makes a passed deadline final, so that the next check ends the session. Returns whether it has passed. */
+  finalizeIfPassed(): boolean {
+    if (!("info" in this.#state) || this.#refreshTimeLeftMs(this.#state.info) > 0) return false;
+    this.#finalDeadline = this.validUntil;
+    return true;
   }
 
   /** An overdue session stays overdue until its check has run. */
@@ -146,7 +156,7 @@ export class DeadlineMonitor {
    */
   #timeLeftMs({ readOnly, negotiatedTimeoutMs }: Connected): number {
     const now = timers.performance.now();
-    if (!readOnly || this.#session.acknowledgedAt !== undefined) return this.validUntil - now;
+    if (!readOnly || (this.#finalDeadline ?? this.#session.acknowledgedAt) !== undefined) return this.validUntil - now;
     return (this.#disconnectedAt ?? now) + negotiatedTimeoutMs - now;
   }
 

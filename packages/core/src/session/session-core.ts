@@ -24,6 +24,7 @@ import type { WatchHub } from "../watch/watch-hub.ts";
 import { ContainerSweeper, type SweeperLink } from "./container-sweeper.ts";
 import { DeadlineMonitor } from "./deadline-monitor.ts";
 import { EphemeralLedger } from "./ephemeral-ledger.ts";
+import { peeks } from "./peek.ts";
 import { deleteRevivedEphemerals } from "./revived-ephemerals.ts";
 
 export interface SessionHooks {
@@ -143,6 +144,17 @@ export class SessionCore implements Route, SessionLink {
    */
   get isOverdue(): boolean {
     return this.pendingCheck !== undefined;
+  }
+
+  /**
+   * Call it before the application is shown that the deadline has passed. A correct callback then stops, so the session
+   * must end: otherwise its leases would stay held while nothing runs. Has no effect inside `peek()`.
+   *
+   * @returns false if a response has extended the deadline in the meantime
+   */
+  finalizeDeadline(): boolean {
+    if (this.#isCalledBySimulation) return outsideSimulation(() => this.finalizeDeadline());
+    return peeks.depth > 0 || this.#deadline.finalizeIfPassed();
   }
 
   /** While the session is overdue, a promise that resolves when it no longer is. */

@@ -54,10 +54,12 @@ export class Session extends ZnodeOperations {
    * The `performance.now()` timestamp until which the session is certainly alive: the time when the last acknowledged
    * request was sent, plus the negotiated timeout, minus the margin. Every response extends it. After an idle period it
    * advances in two steps, because the leader learns of the first request with a delay. After the session has ended, it
-   * stays at or before the end.
+   * stays at or before the end. If it has passed when you read it, it is final, and the session ends.
    */
   get validUntil(): number {
-    return this.#core.validUntil;
+    const { validUntil, nowMs } = this.#core;
+    if (nowMs >= validUntil) this.#core.finalizeDeadline();
+    return validUntil;
   }
 
   /** Whether the session is connected to a server, and its deadline has not passed. It reads the clock. */

@@ -5,6 +5,7 @@ import {
   LinkedQueue,
   onAbort,
   onBehalfOf,
+  peek,
   recordCaller,
   timers,
 } from "@quorate/core/internal";
@@ -194,7 +195,7 @@ class HandOffs {
 }
 
 function isHeld({ isEnded, lease }: HeldZnode): boolean {
-  return !isEnded && timers.performance.now() < lease.validUntil;
+  return !isEnded && timers.performance.now() < peek(() => lease.validUntil);
 }
 
 /** One task's lease on the shared znode. */

@@ -15,6 +15,7 @@ import {
   nodeName,
   parentPath,
   pause,
+  peek,
   requireCapability,
   unlessAborted,
 } from "@quorate/core/internal";
@@ -147,8 +148,8 @@ class HoldMarker {
 
 async function pauseWhileHeld(lease: Lease, delayMs: number, signal: AbortSignal | undefined): Promise<void> {
   signal?.throwIfAborted();
-  lease.assertHeld();
+  peek(() => lease.assertHeld());
   await pause(delayMs, signal, lease.signal);
   signal?.throwIfAborted();
-  lease.assertHeld();
+  peek(() => lease.assertHeld());
 }

@@ -18,6 +18,7 @@ import {
   guardedRandom,
   invalidArgument,
   type OptionNames,
+  peekState,
   validatePath,
   wallClockMs,
 } from "@quorate/core/internal";
@@ -332,7 +333,8 @@ export class DubboRegistry implements AsyncDisposable {
   async #createDirectory(path: string, acl: DubboRegisterOptions["acl"], { signal }: CallOptions): Promise<void> {
     const client = this.#client;
     const create = () => client.create(path, null, { parents: true, acl, signal });
-    const shouldRetry = (error: unknown): boolean => !(error instanceof NodeExistsError) && client.state !== "closed";
+    const shouldRetry = (error: unknown): boolean =>
+      !(error instanceof NodeExistsError) && peekState(client) !== "closed";
     try {
       await retryTransient(create, { client, action: `create ${path}`, signal, shouldRetry });
     } catch (error) {

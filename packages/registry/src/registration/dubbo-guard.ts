@@ -1,5 +1,5 @@
 import { type Client, type Data, InvalidArgumentError, type Session } from "@quorate/core";
-import { type DataAdapter, inBackground, parentPath, timers } from "@quorate/core/internal";
+import { type DataAdapter, inBackground, parentPath, peekState, timers } from "@quorate/core/internal";
 import { isPermanentError, retryAcrossSessions, retryInSession, withDeadline } from "@quorate/core/recipe";
 import { entryForDubbo } from "../entry/entry.ts";
 import { hasDubboEntry } from "./dubbo-directory.ts";
@@ -48,7 +48,7 @@ export class DubboGuard implements DataAdapter {
         this.#checkedIn = session;
         return isDubbo;
       } catch (error) {
-        if (session.signal.aborted || this.#client.state === "closed") throw error;
+        if (session.signal.aborted || peekState(this.#client) === "closed") throw error;
         // The error is transient, and the keeper retries the check before it creates the entry.
         return false;
       }

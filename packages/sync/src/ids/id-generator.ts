@@ -12,6 +12,7 @@ import {
   type OptionNames,
   onAbort,
   onBehalfOf,
+  peekState,
   recordCaller,
   validatePath,
   withCallerSignal,
@@ -155,7 +156,7 @@ export class IdGenerator {
   /** Reserves enough blocks for all waiters in one write. */
   async #reserve(): Promise<Block> {
     // Ends the counter's backoff when the client is closed, because its timer would keep the process alive.
-    const sessionEnded = this.#client.state === "connecting" ? undefined : this.#client.session.signal;
+    const sessionEnded = peekState(this.#client) === "connecting" ? undefined : this.#client.session.signal;
     const signal = sessionEnded?.aborted === true ? undefined : sessionEnded;
     const options = { signal, [whileWanted]: () => this.#needsBlock() };
     const blocks = Math.max(1, Math.ceil(this.#waiters.size / this.#blockSize));
@@ -184,7 +185,7 @@ export class IdGenerator {
       // Another generator may be given the same ids.
       this.#blocks = [];
     }
-    if (this.#waiters.size === 0 && this.#client.state !== "closed") {
+    if (this.#waiters.size === 0 && peekState(this.#client) !== "closed") {
       this.#client.logger.warn(`failed to reserve the next block of ids from ${this.path}`, { error });
     }
     for (const waiter of [...this.#waiters]) {

@@ -13,6 +13,7 @@ import {
   type Format,
   invalidArgument,
   joinPath,
+  peekState,
   quorumRead,
 } from "@quorate/core/internal";
 import { type CallOptions, ignoreNoNode, withDeadline } from "@quorate/core/recipe";
@@ -201,7 +202,7 @@ export class FailedItems<Value> {
       return items.length;
     } catch (error) {
       if (error instanceof ConnectionLossError || error instanceof SessionExpiredError) {
-        if (client.state === "closed") throw error;
+        if (peekState(client) === "closed") throw error;
         const stats = await quorumRead(client, this.#layout.failed, callOptions, () =>
           Promise.all(paths.map((path) => client.exists(path, callOptions))),
         ).catch(() => {

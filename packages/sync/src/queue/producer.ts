@@ -18,6 +18,7 @@ import {
   onAbort,
   onBehalfOf,
   onceAborted,
+  peekState,
   recordCaller,
   unlessAbandoned,
 } from "@quorate/core/internal";
@@ -197,7 +198,7 @@ export class Producer {
       const isUnknown = outcome === "unknown" && batch?.some(({ isSent }) => isSent) === true;
       if (!isUnknown) for (const request of batch ?? []) request.isSent = false;
       const isSessionLost = error instanceof SessionExpiredError || session.signal.aborted;
-      if (isSessionLost && client.state !== "closed" && !isUnknown) return;
+      if (isSessionLost && peekState(client) !== "closed" && !isUnknown) return;
       if (isTransientError(error) && !isUnknown) throw error;
       this.#settle(batch ?? [...this.#pending.keys()], (isUnknown ? error : asNotApplied(error)) as Error);
     } finally {

@@ -11,6 +11,7 @@ import {
   drainOf,
   Format,
   invalidArgument,
+  peekState,
   RunningJob,
   requireCapability,
   suspendedPolicy,
@@ -315,7 +316,7 @@ export class Queue<Value = unknown, Input = Value> {
     const consumer = new Consumer(this.#consuming);
     const client = this.#client;
     const action = `claim an item of queue ${this.path}`;
-    const shouldRetry = (): boolean => client.state !== "closed";
+    const shouldRetry = (): boolean => peekState(client) !== "closed";
     // Unlike `take()`, a loop also outlasts errors such as EPHEMERAL_LIMIT, which are neither transient nor permanent.
     const next = (inner = signal): Promise<LeasedItem<Value>> =>
       retryTransient(() => consumer.next(inner), { client, action, signal: inner, shouldRetry });
@@ -331,7 +332,7 @@ export class Queue<Value = unknown, Input = Value> {
         }
       }
     } catch (error) {
-      if (client.state !== "closed") throw error;
+      if (peekState(client) !== "closed") throw error;
     } finally {
       leave();
     }

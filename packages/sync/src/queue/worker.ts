@@ -5,6 +5,7 @@ import {
   drainOf,
   linkSignals,
   pause,
+  peekState,
   RunningJob,
   settledSignal,
   timers,
@@ -183,13 +184,13 @@ export class Worker<Value> {
   }
 
   get #isStopped(): boolean {
-    return this.#stop.signal.aborted || this.#parts.client.state === "closed";
+    return this.#stop.signal.aborted || peekState(this.#parts.client) === "closed";
   }
 
   #onClaimError(error: unknown): void {
     if (this.#stop.signal.aborted) return;
     const { client, layout } = this.#parts;
-    if (client.state === "closed") {
+    if (peekState(client) === "closed") {
       const details = { op: "run", path: layout.root, cause: error };
       return this.#fail(new ClosedError(`queue ${layout.root}: the client was closed`, details));
     }

@@ -19,7 +19,7 @@ export interface Lease extends AsyncDisposable {
   readonly signal: AbortSignal;
   /**
    * The time until which the lease is guaranteed, in `performance.now()` milliseconds. It advances as long as the
-   * servers respond.
+   * servers respond. If it has passed when you read it, the lease stays lost.
    */
   readonly validUntil: number;
   /**

@@ -1,0 +1,54 @@
+import { describe, expect, it, onTestFinished, vi } from "vitest";
+import { NodeLease } from "../../src/recipe/lease/node-lease.ts";
+import { peek } from "../../src/session/peek.ts";
+import { clientForEach } from "../support/client-for-each.ts";
+
+const opened = clientForEach();
+
+/** Moves the clock to a new lease's deadline without running a timer, as a blocked event loop does. */
+function stall(): NodeLease {
+  const { session, logger } = opened.client;
+  const lease = new NodeLease({
+    session,
+    logger,
+    path: "/l",
+    fencingToken: 1n,
+    subject: "lock /l",
+    onSuspended: "hold-until-deadline",
+  });
+  const { validUntil } = lease;
+  const now = vi.spyOn(performance, "now").mockReturnValue(validUntil);
+  onTestFinished(() => now.mockRestore());
+  return lease;
+}
+
+function readResponse(): void {
+  opened.driver.session.acknowledgedAt = performance.now() - 1;
+}
+
+describe.each<[string, (lease: NodeLease) => void]>([
+  ["client.state", () => expect(opened.client.state).toBe("lost")],
+  ["session.validUntil", () => expect(opened.client.session.validUntil).toBe(performance.now())],
+  ["lease.validUntil", (lease) => expect(lease.validUntil).toBe(performance.now())],
+  ["lease.assertHeld()", (lease) => expect(() => lease.assertHeld()).toThrow("no server confirmed")],
+])("%s after a stall", (_, expectPassed) => {
+  it("makes the deadline final, although an unread response would have extended it", async () => {
+    const lease = stall();
+    expectPassed(lease);
+    expect(lease.signal.aborted).toBe(false);
+    readResponse();
+    expectPassed(lease);
+    await vi.advanceTimersByTimeAsync(300);
+    expect(lease.signal.reason).toMatchObject({ reason: "deadline-passed" });
+    expect(opened.driver.sessions.map(({ closeCalls }) => closeCalls)).toEqual([1, 0]);
+  });
+
+  it("lets an unread response save the session inside peek()", async () => {
+    const lease = stall();
+    peek(() => expectPassed(lease));
+    readResponse();
+    expect(opened.client.state).toBe("connected");
+    await vi.advanceTimersByTimeAsync(300);
+    expect([lease.signal.aborted, opened.driver.sessions.length]).toEqual([false, 1]);
+  });
+});
