@@ -32,6 +32,7 @@ export {
   ChangeStreams,
   eagerDeletesAbove,
   onStaleChange,
+  onWatchEvent,
   probesWhenSettling,
 } from "./cache/znode-cache.ts";
 export { drainOf } from "./client/drain.ts";

@@ -39,7 +39,8 @@ export abstract class ConfigReader<Value, From extends Origin, Version> implemen
    * Whether the value may be out of date by more than the changes in flight. True if it comes from the snapshot file,
    * while the client is disconnected, on a read-only server, retrying a read or still catching up after a reconnect,
    * and while it has no read permission on a znode that the value depends on. It reads the clock, so it is true after
-   * the session's deadline even if the process was frozen.
+   * the session's deadline even if the process was frozen. A `ConfigTree` is also stale while a change has waited for
+   * a consistent read for a second or more.
    */
   get stale(): boolean {
     return this.#live.isStale;

@@ -4,6 +4,7 @@ import {
   clampDelay,
   type DecodeResult,
   ErrorCode,
+  elapsedSince,
   formatInvalid,
   type Invalid,
   LatestValue,
@@ -11,6 +12,7 @@ import {
   linkSignals,
   nextImmediate,
   onStaleChange,
+  onWatchEvent,
   stoppable,
   timers,
   wallClockMs,
@@ -22,7 +24,7 @@ import { type ConfigEvents, type InvalidConfig, Listeners } from "./events.ts";
 import { LatestDecoder } from "./latest-decoder.ts";
 import { RoundingWarner } from "./rounding-warner.ts";
 import { type Binding, type Snapshot, SnapshotFile, type SnapshotNode } from "./snapshot.ts";
-import { Staleness } from "./staleness.ts";
+import { maxLagMs, Staleness } from "./staleness.ts";
 import { type ConfigState, type Origin, type Published, publishable } from "./state.ts";
 
 /** Defines how one kind of configuration is derived from its caches. */
@@ -42,8 +44,12 @@ export interface LiveConfigOptions<Value, From extends Origin> {
   readonly fallback: { readonly value: Value; readonly from: From } | undefined;
 }
 
+/** Without `timeoutMs`, `open()` rejects after changes have prevented a consistent read for this many times `maxLagMs`. */
+const maxBusyPeriods = 5;
+
 /** The state that is needed only until the first value is published. */
 interface Opening<Version> {
+  readonly hasTimeout: boolean;
   settle?: { resolve(): void; reject(error: Error): void };
   /** Why there is no value yet, although a server has responded. */
   waitReason?: string | undefined;
@@ -75,6 +81,8 @@ export class LiveConfig<Value, From extends Origin & { readonly version?: number
   #opening: Opening<Published<Value, From>> | undefined;
   #caches: readonly (NodeCache | TreeCache)[] | undefined;
   #isBehind = false;
+  /** Set during the wait for a consistent read. `counts` has the events of each path in the current period. */
+  #busy: { readonly periods: number; readonly since: number; readonly counts: Map<string, number> } | undefined;
   #watching: Promise<void> = Promise.resolve();
   #failure: Error | undefined;
   #isEnded = false;
@@ -124,7 +132,7 @@ export class LiveConfig<Value, From extends Origin & { readonly version?: number
     const snapshot = await this.#snapshotFile?.read();
     try {
       await withDeadlineSignal(callOptions, { op: "open", path: this.#path }, () =>
-        this.#open(snapshot, snapshotAfterMs),
+        this.#open(snapshot, snapshotAfterMs, callOptions.timeoutMs !== undefined),
       );
     } catch (error) {
       if (error instanceof TimeoutError) this.#serveSnapshot();
@@ -174,8 +182,8 @@ export class LiveConfig<Value, From extends Origin & { readonly version?: number
     return this.#options.binding.paths[0] as string;
   }
 
-  async #open(snapshot: Snapshot | undefined, snapshotAfterMs: number): Promise<void> {
-    const opening: Opening<Published<Value, From>> = { snapshotNodes: snapshot?.nodes };
+  async #open(snapshot: Snapshot | undefined, snapshotAfterMs: number, hasTimeout: boolean): Promise<void> {
+    const opening: Opening<Published<Value, From>> = { hasTimeout, snapshotNodes: snapshot?.nodes };
     this.#opening = opening;
     if (snapshot !== undefined) opening.snapshot = await this.#loadSnapshot(snapshot);
     const opened = new Promise<void>((resolve, reject) => {
@@ -217,7 +225,11 @@ export class LiveConfig<Value, From extends Origin & { readonly version?: number
 
   async #watchCaches(): Promise<void> {
     try {
-      const options = { signal: this.#stop.signal, [onStaleChange]: () => this.#staleChanged() };
+      const options = {
+        signal: this.#stop.signal,
+        [onStaleChange]: () => this.#staleChanged(),
+        [onWatchEvent]: (path: string) => this.#countEvent(path),
+      };
       const caches = await this.#options.openCaches(options);
       this.#caches = caches;
       this.#staleChanged();
@@ -235,6 +247,7 @@ export class LiveConfig<Value, From extends Origin & { readonly version?: number
     for await (const _ of cache.changes()) {
       if (this.#options.needsSettled) {
         this.#isBehind = true;
+        this.#staleness.setBehind(true);
         this.#changes.set(this.#changes.value + 1);
       } else this.#enqueueState();
     }
@@ -242,10 +255,33 @@ export class LiveConfig<Value, From extends Origin & { readonly version?: number
 
   async #enqueueWhenSettled(caches: readonly (NodeCache | TreeCache)[]): Promise<void> {
     for await (const _ of this.#changes.follow(this.#stop.signal)) {
+      this.#busy = { periods: 0, since: timers.performance.now(), counts: new Map() };
       await allSettled(caches);
+      if (this.#isEnded) return;
+      this.#busy = undefined;
       this.#isBehind = false;
+      this.#staleness.setBehind(false);
       this.#enqueueState();
     }
+  }
+
+  /**
+   * Reports a znode whose changes prevent a consistent read. Only an event ends a period, so an outage or a freeze of any
+   * length counts as one period at most, and `open()` continues to wait.
+   */
+  #countEvent(path: string): void {
+    if (this.#busy === undefined) return;
+    const { periods, since, counts } = this.#busy;
+    counts.set(path, (counts.get(path) ?? 0) + 1);
+    if (elapsedSince(since) < maxLagMs) return;
+    this.#busy = { periods: periods + 1, since: timers.performance.now(), counts: new Map() };
+    const [busiest] = [...counts].reduce((most, next) => (next[1] > most[1] ? next : most));
+    const reason = `the tree changes too often for a consistent read, most often at ${busiest}`;
+    if (periods === 0) this.#options.client.logger.warn(`config ${this.#path} is stale: ${reason}`);
+    if (this.#opening === undefined) return;
+    this.#opening.waitReason = reason;
+    if (this.#opening.hasTimeout || this.#busy.periods < maxBusyPeriods) return;
+    this.#opening.settle?.reject(new TimeoutError(`open ${this.#path} timed out`, { op: "open", path: this.#path }));
   }
 
   #enqueueState(): void {

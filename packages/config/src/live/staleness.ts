@@ -2,6 +2,9 @@ import type { Client } from "@quorate/core";
 import { elapsedSince, lastConfirmedAt, timers } from "@quorate/core/internal";
 import { type Origin } from "./state.ts";
 
+/** How long a tree may wait for a consistent read before its value is stale. */
+export const maxLagMs = 1_000;
+
 /** Records when a configuration was last known to be current. */
 export class Staleness {
   readonly #client: Client;
@@ -10,24 +13,32 @@ export class Staleness {
   /** Undefined while the value is current, or is stale only by the clock. */
   #staleSinceMs: number | undefined;
   #loadedAtMs = 0;
+  /** Set while the value lacks a change that the caches have. */
+  #behindSinceMs: number | undefined;
 
   constructor(client: Client) {
     this.#client = client;
   }
 
-  /** Whether the value depends on a znode that the client can no longer read. */
+  /** Whether the value depends on a znode that the client can no longer read, or lacks an overdue change. */
   get isOutdated(): boolean {
-    return this.#isOutdated;
+    return this.#isOutdated || (this.#behindSinceMs !== undefined && elapsedSince(this.#behindSinceMs) >= maxLagMs);
   }
 
   /** The age of a value that is stale. */
   ageMs(version: Origin): number {
     if (version.stale) return version.ageMs + elapsedSince(this.#loadedAtMs);
-    return elapsedSince(this.#staleSinceMs ?? this.#lastProofAt());
+    return elapsedSince(this.#behindSinceMs ?? this.#staleSinceMs ?? this.#lastProofAt());
   }
 
   onSnapshotLoaded(): void {
     this.#loadedAtMs = timers.performance.now();
+  }
+
+  setBehind(isBehind: boolean): void {
+    this.#behindSinceMs = isBehind
+      ? (this.#behindSinceMs ?? this.#staleSinceMs ?? timers.performance.now())
+      : undefined;
   }
 
   setOutdated(isOutdated: boolean): void {

@@ -41,6 +41,7 @@ export interface FeedOptions {
   readonly signal: AbortSignal | undefined;
   /** Called after the initial load has started, whenever `isStale` has changed. */
   readonly onStaleChange: ((isStale: boolean) => void) | undefined;
+  readonly onWatchEvent?: ((path: string) => void) | undefined;
 }
 
 /**
@@ -112,7 +113,8 @@ export class CacheFeed {
   /** Resolves when the feed has ended: with the error, or with undefined if it was closed. Never rejects. */
   readonly ended: Promise<Error | undefined>;
 
-  constructor(reader: CacheReader, scope: CacheScope, store: NodeStore, { signal, onStaleChange }: FeedOptions) {
+  constructor(reader: CacheReader, scope: CacheScope, store: NodeStore, options: FeedOptions) {
+    const { signal, onStaleChange, onWatchEvent } = options;
     this.#onStaleChange = onStaleChange;
     this.#reader = reader;
     this.#scope = scope;
@@ -130,7 +132,10 @@ export class CacheFeed {
     const { root, watchAt = root } = scope;
     const mode = scope.maxDepth === 0 && watchAt === root ? "node" : "recursive";
     const onStatus = (): void => this.#statusChanged();
-    const listener = (event: ZnodeEvent): void => this.#handleEvent(event);
+    const listener = (event: ZnodeEvent): void => {
+      this.#handleEvent(event);
+      if (this.isLive) onWatchEvent?.(event.path);
+    };
     this.#watch = reader.watch(root, { mode, watchAt, signal, listener, onStatus });
     this.#list = new ListWatch(
       (path) => reader.watch(path, { mode: "children", onStatus }),

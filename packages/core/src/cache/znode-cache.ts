@@ -35,6 +35,12 @@ export interface CacheSettings extends FeedOptions {
 export const onStaleChange: unique symbol = Symbol.for("quorate.cache.on-stale-change");
 
 /**
+ * The key of an internal option of `client.cache()`: a function that is called with the path of each event, except
+ * during a load or a resync. Unlike `changes()`, it also reports a znode that is deleted before the cache can read it.
+ */
+export const onWatchEvent: unique symbol = Symbol.for("quorate.cache.on-watch-event");
+
+/**
  * The key of an internal option of `client.cache()`. While the cache has more znodes than its value, a deletion is
  * applied without the read that otherwise confirms it. Such a cache may show a part of a transaction although it is not
  * `pending`.
@@ -323,6 +329,7 @@ function makeCache(reader: CacheReader, path: string, options: CacheOptions): No
     readonly [eagerDeletesAbove]?: number;
     readonly [probesWhenSettling]?: boolean;
     readonly [onStaleChange]?: FeedOptions["onStaleChange"];
+    readonly [onWatchEvent]?: FeedOptions["onWatchEvent"];
   };
   const settings = {
     data,
@@ -332,6 +339,7 @@ function makeCache(reader: CacheReader, path: string, options: CacheOptions): No
     eagerDeletesAbove: internal[eagerDeletesAbove] ?? Number.POSITIVE_INFINITY,
     probesWhenSettling: internal[probesWhenSettling] === true,
     onStaleChange: internal[onStaleChange],
+    onWatchEvent: internal[onWatchEvent],
   };
   switch (mode) {
     case "node":
