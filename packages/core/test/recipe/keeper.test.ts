@@ -283,6 +283,21 @@ describe("EphemeralNode in ttl mode", () => {
     }
   });
 
+  it.each([900, 3_000])("continues to rewrite its data after a throttled read, with a ttlMs of %i", async (ttlMs) => {
+    tree().create("/n");
+    const node = await kept("1", { mode: "ttl", ttlMs });
+    await vi.advanceTimersByTimeAsync(ttlMs / 3);
+    while (!driver.session.takeLog().some((entry) => entry.startsWith("setData"))) await driver.session.serve(1);
+    await driver.session.serve(1);
+    expect(driver.session.takeLog()).toEqual(["exists /n"]);
+    await driver.session.respondWithError(ErrorCode.THROTTLED_OP);
+    for (let elapsedMs = 0; elapsedMs < 2 * ttlMs; elapsedMs += 100) {
+      await vi.advanceTimersByTimeAsync(100);
+      await driver.session.serve();
+      expect(node.isPresent).toBe(true);
+    }
+  });
+
   it("does not overflow the refresh timer with a ttlMs of 100 days", async () => {
     tree().create("/n");
     await kept("1", { mode: "ttl", ttlMs: 100 * 24 * 3_600_000 });

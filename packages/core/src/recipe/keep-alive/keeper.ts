@@ -9,6 +9,7 @@ import { routine } from "../../diagnostics/default-logger.ts";
 import { isPermanentError } from "../../errors/classify.ts";
 import { ClosedError, ConnectionLossError, SessionExpiredError } from "../../errors/client-errors.ts";
 import { NoAuthError } from "../../errors/server-errors.ts";
+import { peekState } from "../../session/peek.ts";
 import { coreOf, type Session } from "../../session/session.ts";
 import { elapsedSince, now } from "../../time/clock.ts";
 import { clampDelay, nextImmediate, timers } from "../../time/timers.ts";
@@ -186,7 +187,7 @@ export class Keeper {
     const { signal: done } = this.#done;
     const session = this.#session;
     const { isEphemeral } = this.#ownership;
-    const timeLeftMs = (): number => (session === undefined ? 0 : session.validUntil - coreOf(session).nowMs);
+    const timeLeftMs = (): number => (session === undefined ? 0 : coreOf(session).validUntil - coreOf(session).nowMs);
     while (!done.aborted && timeLeftMs() > 0) await pause(timeLeftMs(), done, session?.signal);
     await pause(nextSessionWaitMs, done, isEphemeral && this.#mayExist ? session?.signal : undefined);
     if (!done.aborted && !isEphemeral && this.#mayExist && this.#disposal !== "leave") {
@@ -209,7 +210,7 @@ export class Keeper {
 
   async #run(): Promise<void> {
     const { signal } = this.#stop;
-    while (!signal.aborted && this.#client.state !== "closed") {
+    while (!signal.aborted && peekState(this.#client) !== "closed") {
       try {
         const session = await this.#client.whenConnected({ signal });
         await this.#runSession(session);
@@ -217,6 +218,7 @@ export class Keeper {
         await this.#handleError(error as Error);
       }
     }
+    timers.clearTimeout(this.#touchTimer);
     this.#gate?.stop();
     if (signal.aborted && this.#disposal !== "leave") await this.#removeOnClose();
     this.#siblings?.leave();
@@ -262,7 +264,6 @@ export class Keeper {
       this.#ownership.addSession(session);
       removeListener();
       stopChecking();
-      timers.clearTimeout(this.#touchTimer);
     }
   }
 
