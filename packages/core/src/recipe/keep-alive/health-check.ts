@@ -8,7 +8,10 @@ import { type Logger, silentLogger } from "../../diagnostics/logger.ts";
 export type HealthCheck = HealthCheckOptions | HealthCheckOptions["check"];
 
 export interface HealthCheckOptions {
-  /** Fails by returning false or throwing. `signal` aborts on timeout, or when the result is no longer needed. */
+  /**
+   * Fails by returning false or throwing. `signal` aborts on timeout, or when the result is no longer needed. It must not
+   * await `node.set()` or `registration.update()`: while the node is unhealthy, those calls wait for a check to pass.
+   */
   check(signal: AbortSignal): HealthCheckResult | Promise<HealthCheckResult>;
   /** Milliseconds from the end of one check to the start of the next. Default 5,000. */
   readonly intervalMs?: number | undefined;
