@@ -175,9 +175,9 @@ test("a second signal exits lock immediately and kills a command that ignores SI
   holding.kill("SIGTERM");
   await holding.waitForOutput("asked");
   expect(isRunning(pid)).toBe(true);
-  holding.kill("SIGTERM");
+  // An early repeat counts as the first signal.
+  await eventually(() => !isRunning(pid) || holding.kill("SIGTERM"), { intervalMs: 600 });
   expect(await holding.result).toMatchObject({ status: 143 });
-  await eventually(() => !isRunning(pid));
 });
 
 /** A zombie process does not count as running. */

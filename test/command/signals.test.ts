@@ -160,9 +160,9 @@ describe.skipIf(!isInstalled("script") || !platformHas("/proc"))("on a terminal"
     using worker = await job.started();
     running.type("\x03");
     await running.waitForOutput(waiting);
-    running.type("\x03");
+    // An early repeat counts as the first Ctrl-C.
+    await eventually(() => /kills it.*\/> /s.test(running.stdout) || running.type("\x03"), { intervalMs: 600 });
     await worker.exited;
-    await running.waitForOutput(/kills it.*\/> /s);
     running.type("quit\n");
     expect(await running.result).toMatchObject({ status: 0 });
   });

@@ -28,6 +28,9 @@ const fatalSignals: readonly NodeJS.Signals[] = [
 
 const suspendSignals = ["SIGTSTP", "SIGTTIN", "SIGTTOU"] as const;
 
+/** Repeats of a signal within this time count as one: under `npx`, both the terminal and npm deliver one Ctrl-C. */
+const repeatWindowMs = 500;
+
 /**
  * Turns Ctrl-C and similar signals into an AbortSignal, so that commands can release their locks. A second signal exits
  * immediately, in case a release hangs; the server then releases everything when the session expires. Inside
@@ -38,6 +41,7 @@ export class Interrupt {
   readonly #handlers: ReadonlyMap<NodeJS.Signals, () => void>;
   readonly #onStdoutClosed = (): void => this.#abort(stdoutClosed.reason as number, "stdout was closed");
   readonly #ignored = new Set<NodeJS.Signals>();
+  readonly #countedAt = new Map<NodeJS.Signals, number>();
   readonly #isInShell = enclosingShell.getStore() !== undefined;
   #killChild: (() => void) | undefined;
   #status: number | undefined;
@@ -99,6 +103,8 @@ export class Interrupt {
   }
 
   #onSignal(name: NodeJS.Signals): void {
+    if (performance.now() - (this.#countedAt.get(name) ?? Number.NEGATIVE_INFINITY) < repeatWindowMs) return;
+    this.#countedAt.set(name, performance.now());
     if (this.#ignored.has(name)) return;
     const status = statusOfSignal(constants.signals[name]);
     if (this.#status !== undefined) {

@@ -1,7 +1,8 @@
 import { constants } from "node:os";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { skipWithout } from "../../../../test/support/platform.ts";
+import { enclosingShell } from "../../src/cli/enclosing-shell.ts";
 import { Interrupt } from "../../src/cli/interrupt.ts";
 
 const signals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
@@ -33,6 +34,23 @@ test.each(signals)("Interrupt aborts on %s with status 128 plus the signal numbe
   } finally {
     interrupt.close();
   }
+});
+
+test.each([
+  ["outside", () => new Interrupt()],
+  ["inside", () => enclosingShell.run({} as never, () => new Interrupt())],
+])("Interrupt counts repeats of a signal within 500 ms as one, %s the shell", (_, create) => {
+  using clock = vi.spyOn(performance, "now");
+  using kill = vi.spyOn(process, "exit").mockReturnValue(undefined as never);
+  const interrupt = create();
+  using _guard = interrupt.guardChild(false, kill);
+  const kills = [0, 1, 499, 500].map((nowMs) => {
+    clock.mockReturnValue(nowMs);
+    process.emit("SIGINT", "SIGINT");
+    return kill.mock.calls.length;
+  });
+  interrupt.close();
+  expect(kills).toEqual([0, 0, 0, 1]);
 });
 
 test("Interrupt ignores signals after close()", async () => {
