@@ -28,6 +28,7 @@ const formats = {
   2: join(import.meta.dirname, "data/format-2"),
   3: join(import.meta.dirname, "data/format-3"),
   4: join(import.meta.dirname, "data/format-4"),
+  5: join(import.meta.dirname, "data/format-5"),
 };
 let server: EmbeddedServer;
 let client: Client;
@@ -43,6 +44,11 @@ afterEach(async () => {
   await server.close();
 });
 
+/** From format 5 on, a snapshot file loads only under the chroot with which it was written. */
+function chrootsOf(format: number): string[] {
+  return format < 5 ? ["", "/app"] : [""];
+}
+
 function storedZnodes(data: string): TreeSnapshot {
   const [first = "", ...rest] = readFileSync(join(data, "znodes.jsonl"), "utf8").trimEnd().split("\n");
   const { zxid } = JSON.parse(first) as Pick<TreeSnapshot, "zxid">;
@@ -55,7 +61,7 @@ function storedZnodes(data: string): TreeSnapshot {
   return { zxid, znodes };
 }
 
-describe.for(Object.entries(formats))("format %s", ([, data]) => {
+describe.for(Object.entries(formats))("format %s", ([format, data]) => {
   beforeEach(() => open(data));
 
   test("Queue delivers stored ready, released, due, delayed and dead-lettered items", async () => {
@@ -103,24 +109,27 @@ describe.for(Object.entries(formats))("format %s", ([, data]) => {
     expect(await config.history()).toHaveLength(4);
   });
 
-  test.for(["", "/app"])("configurations open from stored snapshot files with the chroot %j", async (chroot) => {
-    const directory = await mkdtemp(join(tmpdir(), "quorate-released-"));
-    try {
-      const [snapshotFile, treeFile] = [join(directory, "config.snapshot"), join(directory, "tree.snapshot")];
-      await copyFile(join(data, "config.snapshot"), snapshotFile);
-      await copyFile(join(data, "tree.snapshot"), treeFile);
-      await using away = await EmbeddedServer.start();
-      away.freeze();
-      await using cutOff = await connect(away.connectString + chroot, { waitForSession: false });
-      const soon = { snapshotAfterMs: 10 };
-      await using config = await ConfigWatcher.open(cutOff, "/config/app", { ...soon, snapshotFile });
-      expect(config.version).toMatchObject({ value: { poolSize: 4 }, stale: true, source: "snapshot" });
-      await using tree = await ConfigTree.open(cutOff, "/config/tree", { ...soon, snapshotFile: treeFile });
-      expect(tree.version).toMatchObject({ value: { db: { host: "db1" }, limits: { orders: 3 } }, stale: true });
-    } finally {
-      await rm(directory, { recursive: true });
-    }
-  });
+  test.for(chrootsOf(Number(format)))(
+    "configurations open from stored snapshot files with the chroot %j",
+    async (chroot) => {
+      const directory = await mkdtemp(join(tmpdir(), "quorate-released-"));
+      try {
+        const [snapshotFile, treeFile] = [join(directory, "config.snapshot"), join(directory, "tree.snapshot")];
+        await copyFile(join(data, "config.snapshot"), snapshotFile);
+        await copyFile(join(data, "tree.snapshot"), treeFile);
+        await using away = await EmbeddedServer.start();
+        away.freeze();
+        await using cutOff = await connect(away.connectString + chroot, { waitForSession: false });
+        const soon = { snapshotAfterMs: 10 };
+        await using config = await ConfigWatcher.open(cutOff, "/config/app", { ...soon, snapshotFile });
+        expect(config.version).toMatchObject({ value: { poolSize: 4 }, stale: true, source: "snapshot" });
+        await using tree = await ConfigTree.open(cutOff, "/config/tree", { ...soon, snapshotFile: treeFile });
+        expect(tree.version).toMatchObject({ value: { db: { host: "db1" }, limits: { orders: 3 } }, stale: true });
+      } finally {
+        await rm(directory, { recursive: true });
+      }
+    },
+  );
 
   test("Semaphore enforces a stored shared limit", async () => {
     const semaphore = new Semaphore(client, "/limits/exports", { limit: { path: "/limits/size" } });
@@ -170,7 +179,7 @@ describe.for(Object.entries(formats))("format %s", ([, data]) => {
   });
 });
 
-describe.for([2, 3, 4] as const)("format %s", (format) => {
+describe.for([2, 3, 4, 5] as const)("format %s", (format) => {
   beforeEach(() => open(formats[format]));
 
   test("a schedule reads the stored history and catches up from the last stored run", async () => {
@@ -198,7 +207,7 @@ describe.for([2, 3, 4] as const)("format %s", (format) => {
   });
 });
 
-describe.for([3, 4] as const)("format %s", (format) => {
+describe.for([3, 4, 5] as const)("format %s", (format) => {
   beforeEach(() => open(formats[format]));
 
   test("Queue reads stored keys and reasons, and frees the keys with the acks", async () => {
@@ -242,7 +251,7 @@ describe.for([3, 4] as const)("format %s", (format) => {
     worker.assertHeld();
   });
 
-  test.for(["", "/app"])("discover() opens from a stored snapshot file with the chroot %j", async (chroot) => {
+  test.for(chrootsOf(format))("discover() opens from a stored snapshot file with the chroot %j", async (chroot) => {
     const directory = await mkdtemp(join(tmpdir(), "quorate-released-"));
     onTestFinished(() => rm(directory, { recursive: true }));
     const snapshotFile = join(directory, "orders.snapshot");

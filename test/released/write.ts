@@ -24,7 +24,7 @@ import {
 } from "@quorate/sync";
 import { EmbeddedServer } from "@quorate/testing";
 
-const directory = argv[2] ?? "test/released/data/format-4";
+const directory = argv[2] ?? "test/released/data/format-5";
 await mkdir(directory, { recursive: true });
 
 // The clocks are set years back, so that the stored times are in the past on every machine.
