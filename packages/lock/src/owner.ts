@@ -1,6 +1,6 @@
 import { AsyncLocalStorage } from "node:async_hooks";
-import type { Lease, LeaseLostError, Session } from "@quorate/core";
-import { acquireWithin, isPromise } from "@quorate/core/internal";
+import { type Lease, LeaseLostError, type Session } from "@quorate/core";
+import { acquireWithin, isPromise, pause } from "@quorate/core/internal";
 import { type CallOptions } from "@quorate/core/recipe";
 import type { LockRunOptions } from "./lock.ts";
 
@@ -25,6 +25,9 @@ interface Context {
 
 const contexts = new AsyncLocalStorage<Context>();
 
+/** Without this delay, a retry loop would block the event loop, and with it the task that must release the lost lease. */
+const rejectionDelayMs = 10;
+
 /** Determines the current owner for one lock. */
 export class OwnerScope {
   /**
@@ -46,13 +49,15 @@ export class OwnerScope {
   acquire<Held extends Lease | undefined>(owner: unknown, acquire: () => Promise<Held>): Promise<Held> {
     const isEnclosing = (run: Run): boolean => run.scope === this && run.isActive && Object.is(run.owner, owner);
     const enclosing = contexts.getStore()?.runs.findLast(isEnclosing)?.lease;
-    try {
-      enclosing?.assertHeld();
-    } catch (error) {
-      // A callback may release or downgrade its lease, and then acquire the lock again.
-      if ((error as LeaseLostError).reason !== "released") return Promise.reject(error);
-    }
-    return acquireWithin(enclosing, acquire);
+    return acquireWithin(enclosing, async () => {
+      try {
+        assertNotLost(enclosing);
+        return await acquire();
+      } catch (error) {
+        if (error instanceof LeaseLostError) await pause(rejectionDelayMs);
+        throw error;
+      }
+    });
   }
 
   /** Runs `callback` as an owner of this lock only, and only until it settles. */
@@ -66,6 +71,15 @@ export class OwnerScope {
     } finally {
       run.isActive = false;
     }
+  }
+}
+
+/** A callback may release or downgrade its lease, and then acquire the lock again. */
+function assertNotLost(lease: Lease | undefined): void {
+  try {
+    lease?.assertHeld();
+  } catch (error) {
+    if ((error as LeaseLostError).reason !== "released") throw error;
   }
 }
 

@@ -1,4 +1,4 @@
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, vi } from "vitest";
 import { rejection, trackSettled } from "../../../test/support/fake/turns.ts";
 import { Mutex } from "../src/mutex.ts";
 import { ReadWriteLock } from "../src/read-write-lock.ts";
@@ -17,6 +17,8 @@ const suspended = { code: "LEASE_LOST", reason: "suspended" };
 /** Serves the requests of a call, which must not wait for a lock. */
 async function served<T>(call: Promise<T>): Promise<T> {
   const tracked = trackSettled(call);
+  await serveAll(a);
+  await vi.advanceTimersByTimeAsync(10);
   await serveAll(a);
   expect(tracked.state).not.toBe("pending");
   return call;
@@ -65,7 +67,10 @@ describe.each([
     const { inner, outer } = locks();
     const lost = await served(outer.acquire({ owner }));
     await reconnect();
-    await expect(served(inner.acquire({ owner }))).rejects.toMatchObject(suspended);
+    const acquiring = trackSettled(inner.acquire({ owner }));
+    await serveAll(a);
+    expect(acquiring.state, "a retry loop must yield to the event loop").toBe("pending");
+    await expect(served(acquiring.promise)).rejects.toMatchObject(suspended);
     await served(lost.release());
     (await served(inner.acquire({ owner }))).assertHeld();
   });

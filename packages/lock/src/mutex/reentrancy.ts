@@ -103,7 +103,7 @@ class SharedHold {
   }
 
   /**
-   * Whether the znode stays until the owner releases it. If it does not, the owner may enqueue again: the znode is
+   * Whether the znode stays until the owner releases it. Otherwise the owner may enqueue again: the znode is
    * deleted, ends with its session, or only remains so that callbacks can stop after their `runTimeoutMs`.
    */
   get isOwned(): boolean {
