@@ -39,19 +39,22 @@ describe.each(["overwritten", "created and deleted"])("ConfigTree with a znode t
       expect(tree.ageMs).toBeGreaterThan(2_200);
       await world.run(1_000);
       expect([tree.value["enabled"], tree.stale, tree.ageMs]).toEqual([false, false, 0]);
+      await keepBusy(1_500);
       expect(warnings).toEqual([expect.stringContaining("/c/busy")]);
     }));
 
-  it("open() rejects with the znode's path, unless timeoutMs outlasts the changes", () =>
+  it("open() rejects with the znode's path, unless its timeoutMs or signal outlasts the changes", () =>
     simulate({ seed: 1 }, async (world) => {
       const { client, keepBusy } = await setUp(world);
       void keepBusy(6_500);
       await world.run(200);
       const results = await Promise.allSettled(
-        [undefined, 2_000, 60_000].map(async (timeoutMs) => (await ConfigTree.open(client, "/c", { timeoutMs })).value),
+        [{}, { timeoutMs: 2_000 }, { timeoutMs: 60_000 }, { signal: new AbortController().signal }].map(
+          async (options) => (await ConfigTree.open(client, "/c", options)).value,
+        ),
       );
       const timeout = { reason: { code: "TIMEOUT", message: expect.stringContaining("/c/busy") } };
-      expect(results).toMatchObject([timeout, timeout, { value: { enabled: true } }]);
+      expect(results).toMatchObject([timeout, timeout, { value: { enabled: true } }, { value: { enabled: true } }]);
     }));
 
   it("open() waits through an outage that follows a short burst", () =>

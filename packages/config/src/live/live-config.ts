@@ -44,12 +44,13 @@ export interface LiveConfigOptions<Value, From extends Origin> {
   readonly fallback: { readonly value: Value; readonly from: From } | undefined;
 }
 
-/** Without `timeoutMs`, `open()` rejects after changes have prevented a consistent read for this many times `maxLagMs`. */
+/** Without `timeoutMs` or `signal`, `open()` rejects after this many periods of `maxLagMs` without a consistent read. */
 const maxBusyPeriods = 5;
+const busyWarningIntervalMs = 30_000;
 
 /** The state that is needed only until the first value is published. */
 interface Opening<Version> {
-  readonly hasTimeout: boolean;
+  readonly hasOwnLimit: boolean;
   settle?: { resolve(): void; reject(error: Error): void };
   /** Why there is no value yet, although a server has responded. */
   waitReason?: string | undefined;
@@ -83,6 +84,7 @@ export class LiveConfig<Value, From extends Origin & { readonly version?: number
   #isBehind = false;
   /** Set during the wait for a consistent read. `counts` has the events of each path in the current period. */
   #busy: { readonly periods: number; readonly since: number; readonly counts: Map<string, number> } | undefined;
+  #nextBusyWarningAt = 0;
   #watching: Promise<void> = Promise.resolve();
   #failure: Error | undefined;
   #isEnded = false;
@@ -132,7 +134,7 @@ export class LiveConfig<Value, From extends Origin & { readonly version?: number
     const snapshot = await this.#snapshotFile?.read();
     try {
       await withDeadlineSignal(callOptions, { op: "open", path: this.#path }, () =>
-        this.#open(snapshot, snapshotAfterMs, callOptions.timeoutMs !== undefined),
+        this.#open(snapshot, snapshotAfterMs, (callOptions.timeoutMs ?? callOptions.signal) !== undefined),
       );
     } catch (error) {
       if (error instanceof TimeoutError) this.#serveSnapshot();
@@ -182,8 +184,8 @@ export class LiveConfig<Value, From extends Origin & { readonly version?: number
     return this.#options.binding.paths[0] as string;
   }
 
-  async #open(snapshot: Snapshot | undefined, snapshotAfterMs: number, hasTimeout: boolean): Promise<void> {
-    const opening: Opening<Published<Value, From>> = { hasTimeout, snapshotNodes: snapshot?.nodes };
+  async #open(snapshot: Snapshot | undefined, snapshotAfterMs: number, hasOwnLimit: boolean): Promise<void> {
+    const opening: Opening<Published<Value, From>> = { hasOwnLimit, snapshotNodes: snapshot?.nodes };
     this.#opening = opening;
     if (snapshot !== undefined) opening.snapshot = await this.#loadSnapshot(snapshot);
     const opened = new Promise<void>((resolve, reject) => {
@@ -276,11 +278,14 @@ export class LiveConfig<Value, From extends Origin & { readonly version?: number
     if (elapsedSince(since) < maxLagMs) return;
     this.#busy = { periods: periods + 1, since: timers.performance.now(), counts: new Map() };
     const [busiest] = [...counts].reduce((most, next) => (next[1] > most[1] ? next : most));
-    const reason = `the tree changes too often for a consistent read, most often at ${busiest}`;
-    if (periods === 0) this.#options.client.logger.warn(`config ${this.#path} is stale: ${reason}`);
+    const reason = `the tree changes too often for a consistent read, for example at ${busiest}`;
+    if (periods === 0 && since >= this.#nextBusyWarningAt) {
+      this.#nextBusyWarningAt = since + busyWarningIntervalMs;
+      this.#options.client.logger.warn(`config ${this.#path} is stale: ${reason}`);
+    }
     if (this.#opening === undefined) return;
     this.#opening.waitReason = reason;
-    if (this.#opening.hasTimeout || this.#busy.periods < maxBusyPeriods) return;
+    if (this.#opening.hasOwnLimit || this.#busy.periods < maxBusyPeriods) return;
     this.#opening.settle?.reject(new TimeoutError(`open ${this.#path} timed out`, { op: "open", path: this.#path }));
   }
 
