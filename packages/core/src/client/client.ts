@@ -135,7 +135,7 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
 
   /**
    * The current state of the connection. It reads the clock, so it is `lost` after the session's deadline even if the
-   * process was frozen or the event loop was blocked. A session that it has reported as `lost` never continues.
+   * process was frozen or the event loop was blocked. After you have read `lost`, that session never continues.
    */
   get state(): ConnectionState {
     const state = this.#state.value;

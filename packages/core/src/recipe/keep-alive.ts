@@ -135,7 +135,7 @@ export class EphemeralNode implements AsyncDisposable {
     checkCallOptions(options, { ...context, options: callOptionNames });
     bytesOf(data, context);
     const closed = (): Error => new ClosedError(`set ${this.path}: the node is closed`, context);
-    if (this.state.kind === "closed") throw closed();
+    if (this.#keeper.state.value.kind === "closed") throw closed();
     const revision = this.#keeper.update(data);
     const written = await withDeadline(options, context, ({ signal }) => this.#keeper.whenWritten(revision, signal));
     if (written === undefined) throw closed();

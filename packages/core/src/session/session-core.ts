@@ -63,7 +63,7 @@ export class SessionCore implements Route, SessionLink {
   #info: Connected | undefined;
   #ended: Error | undefined;
   /** What the driver last reported, whatever the clock says. */
-  #hasConnection = false;
+  hasConnection = false;
 
   constructor(
     driver: Driver,
@@ -129,12 +129,12 @@ export class SessionCore implements Route, SessionLink {
   }
 
   get connected(): boolean {
-    return this.#hasConnection && !this.isOverdue;
+    return this.hasConnection && !this.isOverdue;
   }
 
   /** Like `connected`, but cheaper for a burst of requests. */
   get canSend(): boolean {
-    return this.#hasConnection && (this.#deadline.reuseCheck() || !this.isOverdue);
+    return this.hasConnection && (this.#deadline.reuseCheck() || !this.isOverdue);
   }
 
   /**
@@ -213,7 +213,7 @@ export class SessionCore implements Route, SessionLink {
 
   /** While disconnected, only the driver's capabilities count, because the next server may be newer than the last. */
   checkSupport(operation: Operation): Error | undefined {
-    return checkSupport(this.#hasConnection ? this.driverInfo : this.#driver, operation);
+    return checkSupport(this.hasConnection ? this.driverInfo : this.#driver, operation);
   }
 
   whenConnected(options: WaitOptions = {}): Promise<void> {
@@ -300,7 +300,7 @@ export class SessionCore implements Route, SessionLink {
     if (this.#isCalledBySimulation) return outsideSimulation(() => this.end(reason, timeoutMs));
     const limitMs = Math.min(timeoutMs, this.#closeTimeLeftMs());
     this.containers.close();
-    if (this.#hasConnection && this.containers.isBehind && limitMs > 0) return this.#endAfterSweep(reason, limitMs);
+    if (this.hasConnection && this.containers.isBehind && limitMs > 0) return this.#endAfterSweep(reason, limitMs);
     this.#finish(reason, () => {}, { timeoutMs: limitMs, seek: true });
     return this.#session.close({ reason });
   }
@@ -320,7 +320,7 @@ export class SessionCore implements Route, SessionLink {
 
   /** How long it is worth trying to close the session on a server. */
   #closeTimeLeftMs(): number {
-    if (this.#hasConnection) return Number.POSITIVE_INFINITY;
+    if (this.hasConnection) return Number.POSITIVE_INFINITY;
     if (this.#info === undefined) return handshakeWaitMs;
     return Math.max(0, this.validUntil - timers.performance.now());
   }
@@ -329,7 +329,7 @@ export class SessionCore implements Route, SessionLink {
     if (this.#ended !== undefined) return;
     this.#info = info;
     this.capabilities = sharedCapabilities(this.driverInfo);
-    this.#hasConnection = true;
+    this.hasConnection = true;
     this.#deadline.connected(info);
     this.#gate.open();
     this.containers.connected(info.readOnly ? undefined : this.#sweeperLink());
@@ -347,7 +347,7 @@ export class SessionCore implements Route, SessionLink {
     if (this.#ended !== undefined) return;
     this.containers.disconnected();
     this.#deadline.disconnected();
-    this.#hasConnection = false;
+    this.hasConnection = false;
     this.#gate.close();
     this.ephemerals.disconnected();
     this.#hooks.suspended(cause);
@@ -367,7 +367,7 @@ export class SessionCore implements Route, SessionLink {
     if (this.#ended !== undefined) return;
     this.#deadline.end(Math.min(this.validUntil, timers.performance.now()));
     this.#ended = reason;
-    this.#hasConnection = false;
+    this.hasConnection = false;
     this.#suspensionListeners.clear();
     this.#closeListeners.clear();
     this.ephemerals.close();

@@ -62,9 +62,13 @@ export class Session extends ZnodeOperations {
     return validUntil;
   }
 
-  /** Whether the session is connected to a server, and its deadline has not passed. It reads the clock. */
+  /**
+   * Whether the session is connected to a server, and its deadline has not passed. Like `validUntil`, it makes a passed
+   * deadline final.
+   */
   get connected(): boolean {
-    return this.#core.connected;
+    if (this.#core.isOverdue && this.#core.finalizeDeadline()) return false;
+    return this.#core.hasConnection;
   }
 
   /** Resolves when the session is connected, immediately if it already is. Rejects if the session has ended. */

@@ -1,4 +1,5 @@
 import { describe, expect, it, onTestFinished, vi } from "vitest";
+import { keepAlive } from "../../src/recipe/keep-alive.ts";
 import { NodeLease } from "../../src/recipe/lease/node-lease.ts";
 import { peek } from "../../src/session/peek.ts";
 import { clientForEach } from "../support/client-for-each.ts";
@@ -28,6 +29,7 @@ function readResponse(): void {
 
 describe.each<[string, (lease: NodeLease) => void]>([
   ["client.state", () => expect(opened.client.state).toBe("lost")],
+  ["session.connected", () => expect(opened.client.session.connected).toBe(false)],
   ["session.validUntil", () => expect(opened.client.session.validUntil).toBe(performance.now())],
   ["lease.validUntil", (lease) => expect(lease.validUntil).toBe(performance.now())],
   ["lease.assertHeld()", (lease) => expect(() => lease.assertHeld()).toThrow("no server confirmed")],
@@ -51,4 +53,18 @@ describe.each<[string, (lease: NodeLease) => void]>([
     await vi.advanceTimersByTimeAsync(300);
     expect([lease.signal.aborted, opened.driver.sessions.length]).toEqual([false, 1]);
   });
+});
+
+it("set() of a kept znode after a stall lets an unread response save the session", async () => {
+  const keeping = keepAlive(opened.client, "/node", "old");
+  await vi.advanceTimersByTimeAsync(0);
+  await opened.driver.session.serve();
+  const node = await keeping;
+  const lease = stall();
+  const setting = node.set("new");
+  readResponse();
+  await vi.advanceTimersByTimeAsync(50);
+  expect(lease.signal.aborted).toBe(false);
+  await opened.driver.session.serve();
+  await setting;
 });

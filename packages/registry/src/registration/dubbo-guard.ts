@@ -1,5 +1,5 @@
 import { type Client, type Data, InvalidArgumentError, type Session } from "@quorate/core";
-import { type DataAdapter, inBackground, parentPath, peekState, timers } from "@quorate/core/internal";
+import { type DataAdapter, inBackground, parentPath, peek, peekState, timers } from "@quorate/core/internal";
 import { isPermanentError, retryAcrossSessions, retryInSession, withDeadline } from "@quorate/core/recipe";
 import { entryForDubbo } from "../entry/entry.ts";
 import { hasDubboEntry } from "./dubbo-directory.ts";
@@ -94,7 +94,7 @@ export class DubboGuard implements DataAdapter {
   }
 
   async #poll(session: Session): Promise<boolean> {
-    if (this.#isAmongDubbo || !session.connected) return false;
+    if (this.#isAmongDubbo || !peek(() => session.connected)) return false;
     const stat = await retryInSession(session, () => session.exists(this.#directory));
     if (stat === undefined || stat.pzxid === this.#listedZxid) return false;
     if (timers.performance.now() < this.#listedAt + stat.numChildren * listingDelayMsPerEntry) return false;

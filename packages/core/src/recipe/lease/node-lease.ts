@@ -141,7 +141,8 @@ export class NodeLease implements Lease {
     }
     if (session.signal.aborted) this.#loseSession();
     else if (watch?.isGone) onDeleted();
-    else if (onSuspended === "abort" && !session.connected) this.#lose("suspended", "the connection is suspended");
+    else if (onSuspended === "abort" && !coreOf(session).connected)
+      this.#lose("suspended", "the connection is suspended");
   }
 
   get signal(): AbortSignal {
