@@ -194,6 +194,9 @@ export class ConfigWatcher<Value = unknown, Input = Value> extends ConfigReader<
    * document is preserved, including comments, key order, quoting and keys that the schema strips. When this resolves,
    * `value` is the written value or a later one.
    *
+   * Use braces in `(draft) => { draft.size = 8; }`. If the stored value is an object or an array, the call rejects
+   * `null`, another kind of value, and a part of a copy that `change` has mutated.
+   *
    * The copy has the schema's output. If the schema converts units, such as seconds into milliseconds, an unchanged
    * value may be stored in that form and so be converted twice. Use `set()` with such a schema.
    *

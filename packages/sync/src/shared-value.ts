@@ -156,6 +156,9 @@ export class SharedValue<Value = unknown, Input = Value> {
    * replacement. It must have no side effects, because it runs again, after a random backoff, whenever there is a
    * version conflict. An unchanged value is not written.
    *
+   * Use braces in `(draft) => { draft.size = 8; }`. The call rejects if `change` mutates an object or an array, and
+   * then returns a part of it, or another kind of value except `null`.
+   *
    * If the znode is recreated while `change` runs, `change` runs again with the new value. That check costs one extra
    * round trip if `change` awaits I/O.
    *
@@ -171,8 +174,8 @@ export class SharedValue<Value = unknown, Input = Value> {
       const base = await this.#newest(inner);
       const before = await this.#versionIn(base, op);
       const { value: draft } = await this.#versionIn(base, op);
-      const returned = await change(draft);
-      const { data, value } = await this.#typed.encode(returned === undefined ? draft : returned, op);
+      const next = await this.#typed.applyUpdate(base, draft, change, { keepsKind: false });
+      const { data, value } = await this.#typed.encode(next, op);
       this.#assertNotRounded(base, data);
       if (isStoredIn(base, this.#typed.format.packedLike(base?.data, data)))
         return { before, after: this.#returning(before) };

@@ -6,7 +6,8 @@ import type { Client } from "../client/client.ts";
 import type { Outcome } from "../errors/client-errors.ts";
 import { NoNodeError } from "../errors/server-errors.ts";
 import type { Znode } from "../operations/znode-types.ts";
-import type { EncodedValue, Format } from "../value/format.ts";
+import { hasChanged, kindOf, partsOf } from "../value/draft.ts";
+import { type EncodedValue, Format } from "../value/format.ts";
 import { formatInvalid, type Invalid, type InvalidReason, type ValueIssue } from "../value/issues.ts";
 import { AttemptQueue } from "./attempt-queue.ts";
 import { type CompareAndSetOptions, compareAndSet, conflictBackoffMs } from "./compare-and-set.ts";
@@ -79,6 +80,42 @@ export class TypedValue<Value, E extends InvalidValueError = InvalidValueError> 
     const encoded = await this.format.write(value);
     if (encoded.kind === "value") return encoded;
     throw this.invalidError(`${name} is invalid`, encoded, op);
+  }
+
+  /**
+   * Calls the callback of an `update()`, and returns the value to store: its result, or else the draft. An arrow
+   * function without braces, such as `(draft) => draft.size = 8`, returns a value by accident. That value must not
+   * replace a stored object or array.
+   *
+   * @param keepsKind whether to reject `null`, and another kind of value even if the draft is unchanged
+   * @throws the recipe's error for such a result; the errors of `change`
+   * @internal
+   */
+  async applyUpdate(
+    node: Znode | undefined,
+    draft: Value,
+    change: (draft: Value) => unknown,
+    { keepsKind }: { readonly keepsKind: boolean },
+  ): Promise<unknown> {
+    const parts = partsOf(draft);
+    const result = await change(draft);
+    if (result === undefined || result === draft) return draft;
+    if (result === null && !keepsKind) return result;
+    const isChanged = hasChanged(parts);
+    if (!isChanged && !keepsKind) return result;
+    // A schema can give the draft another kind than the stored value has.
+    const stored = await new Format(this.format.codec, undefined).read(node?.data ?? null);
+    const kind = kindOf(stored.kind === "value" ? stored.value : this.#fallback);
+    const isPart = isChanged && (parts.has(result) || partsOf(draft).has(result));
+    if (kind === "scalar" || ([kind, kindOf(draft)].includes(kindOf(result)) && !isPart)) return result;
+    const returned = isPart ? "a part of the changed draft" : "another kind of value";
+    const summary = `the callback returned ${returned}, which would replace the whole ${kind}`;
+    const message = "to change the draft, use braces: (draft) => { draft.size = 8; }; to replace the value, call set()";
+    throw this.invalidError(
+      summary,
+      { kind: "invalid", reason: "unencodable", issues: [{ path: [], message }] },
+      "update",
+    );
   }
 
   /**

@@ -1,0 +1,96 @@
+import { randomUUID } from "node:crypto";
+import { ConfigWatcher } from "@quorate/config";
+import { type Client, connect } from "@quorate/core";
+import { SharedValue } from "@quorate/sync";
+import { afterAll, beforeAll, describe, expect, inject, test } from "vitest";
+import * as z from "zod";
+
+interface Settings {
+  size?: number | null;
+  db: { host: string };
+  tenants: { id: number }[];
+}
+type Case = readonly [name: string, change: (draft: Settings) => unknown];
+
+const settings: Settings = { size: 4, db: { host: "a" }, tenants: [{ id: 1 }, { id: 2 }] };
+let client: Client;
+
+beforeAll(async () => {
+  client = await connect(inject("zookeeper").connectString);
+});
+afterAll(() => client.close());
+
+describe.each([
+  ["ConfigWatcher", "CONFIG_INVALID"],
+  ["SharedValue", "SHARED_VALUE_INVALID"],
+])("%s.update()", (recipe, code) => {
+  /** Returns the stored value after the update, or "rejected". Without `stored`, the draft is the default value. */
+  async function updated(stored: unknown, change: (draft: never) => unknown, schema: z.ZodType = z.unknown()) {
+    const path = `/update-${randomUUID()}`;
+    await client.create(path, JSON.stringify(stored));
+    const initial = stored === undefined ? settings : undefined;
+    await using config = await ConfigWatcher.open(client, path, { schema, default: initial });
+    const value = recipe === "SharedValue" ? new SharedValue(client, path, { schema, initial }) : config;
+    const [result] = await Promise.allSettled([value.update((draft) => change(draft as never))]);
+    const { data, stat } = await client.get(path);
+    if (result.status === "fulfilled") return JSON.parse(Buffer.from(data ?? []).toString()) as unknown;
+    expect(result.reason).toMatchObject({ code, message: expect.stringContaining("(draft) => { ") });
+    expect(stat.version).toBe(0);
+    return "rejected";
+  }
+
+  test.each<Case>([
+    ["an assigned number", (draft) => (draft.size = 8)],
+    ["an assigned object", (draft) => (draft.db = { host: "b" })],
+    ["an assigned object that equals the old one", (draft) => (draft.db = { host: "a" })],
+    ["an asynchronous assignment", async (draft) => (draft.db.host = await Promise.resolve("b"))],
+    ["Object.assign() on a part", (draft) => Object.assign(draft.db, { host: "b" })],
+    ["push()", (draft) => draft.tenants.push({ id: 3 })],
+    ["pop()", (draft) => draft.tenants.pop()],
+    ["splice()", (draft) => draft.tenants.splice(0, 1)],
+    ["delete", (draft) => delete draft.size],
+    ["++", (draft) => (draft.size as number)++],
+  ])("rejects the result of %s, and writes nothing", async (_, change) => {
+    expect([await updated(settings, change), await updated(undefined, change)]).toEqual(["rejected", "rejected"]);
+  });
+
+  test("rejects the results of push() and shift() on a stored array", async () => {
+    expect(await updated([1], (draft: number[]) => draft.push(2))).toBe("rejected");
+    expect(await updated([[1], [2]], (draft: number[][]) => draft.shift())).toBe("rejected");
+  });
+
+  test.each<Case>([
+    ["the changed draft", (draft) => Object.assign(draft, { size: 8 })],
+    ["a copy of the changed draft", (draft) => ({ ...Object.assign(draft, { size: 8 }) })],
+    ["an object around the draft", (draft) => ({ old: draft })],
+    ["a part of an unchanged draft", (draft) => draft.db],
+  ])("stores %s", async (_, change) => {
+    expect(await updated(settings, change)).toEqual(change(structuredClone(settings)));
+  });
+
+  test.each<Case>([
+    ["a scalar after no change", () => 8],
+    ["an array after no change", (draft) => draft.tenants],
+    ["null after no change", () => null],
+    ["null after a change", (draft) => (draft.size = null)],
+  ])(`${recipe === "SharedValue" ? "stores" : "rejects"} %s`, async (_, change) => {
+    const expected = recipe === "SharedValue" ? change(structuredClone(settings)) : "rejected";
+    expect(await updated(settings, change)).toEqual(expected);
+  });
+
+  test("replaces a stored scalar with any kind of value", async () => {
+    expect([await updated(1, () => [2]), await updated(null, () => ({ a: 1 }))]).toEqual([[2], { a: 1 }]);
+  });
+
+  test("accepts the draft's kind if the schema converts the stored value into it", async () => {
+    const schema = z.union([z.array(z.string()).transform((hosts) => ({ hosts })), z.looseObject({})]);
+    expect(await updated(["a"], (draft: object) => ({ ...draft, size: 8 }), schema)).toEqual({ hosts: ["a"], size: 8 });
+  });
+
+  test("accepts the stored kind if the schema converts it into another", async () => {
+    const list = z.string().transform((text) => text.split(","));
+    expect(await updated("a", (draft: string[]) => draft.push("b") && draft.join(), list)).toBe("a,b");
+    const set = z.array(z.string()).transform((items) => new Set(items));
+    expect(await updated(["a"], (draft: Set<string>) => [...draft.add("b")], set)).toEqual(["a", "b"]);
+  });
+});
