@@ -10,7 +10,7 @@ import { json } from "./editing/json.ts";
 import { propertiesSyntax } from "./editing/properties.ts";
 import type { Syntax } from "./editing/syntax.ts";
 import { tomlSyntax } from "./editing/toml.ts";
-import { roundedInYaml, yamlSyntax, yamlValue } from "./editing/yaml.ts";
+import { roundedInYaml, writing, yamlSyntax, yamlValue } from "./editing/yaml.ts";
 import { MissingPackageError } from "./errors.ts";
 import { assertPropertiesWithinLimits } from "./limits/properties.ts";
 import { assertTomlWithinLimits } from "./limits/toml.ts";
@@ -75,7 +75,7 @@ const parsedCodecs: Readonly<Record<ParsedCodecName, () => Promise<LoadedCodec &
       label: "YAML",
       acceptsEmpty: false,
       decode: (data) => yamlValue(yaml, utf8(data)),
-      encode: (value) => yaml.stringify(value),
+      encode: (value) => yaml.stringify(value, writing),
       roundedIntegers: (text) => roundedInYaml(yaml, text),
       syntax: yamlSyntax(yaml),
     };
@@ -109,7 +109,8 @@ const parsedCodecs: Readonly<Record<ParsedCodecName, () => Promise<LoadedCodec &
         // This avoids the library's parse(), which loses a key named __proto__.
         return Object.fromEntries(properties.parseLines(text).filter((line) => Array.isArray(line)));
       },
-      encode: (value) => properties.stringify(pairsOf(value), { latin1: false, lineWidth: null }),
+      // An empty znode counts as missing, so an empty object is a blank line, as in TOML.
+      encode: (value) => properties.stringify(pairsOf(value), { latin1: false, lineWidth: null }) || "\n",
       syntax: propertiesSyntax(properties),
     };
   },
