@@ -1,8 +1,10 @@
 import type { DecodeResult, ValueIssue } from "@quorate/core/internal";
+import { Format } from "@quorate/core/internal";
 import { expect, test } from "vitest";
+import { loadCodec } from "../../src/codecs.ts";
 import { changesBetween } from "../../src/tree/changes.ts";
-import { layerValue, merged } from "../../src/tree/layers.ts";
-import { isConfig } from "../../src/tree/source.ts";
+import { layerValue, merged, nestedLayout } from "../../src/tree/layers.ts";
+import { isConfig, TreeSource } from "../../src/tree/source.ts";
 
 function layer(root: string, data: Record<string, string | null>): { value: unknown; issues: ValueIssue[] } {
   const issues: ValueIssue[] = [];
@@ -86,4 +88,13 @@ test("changesBetween() lists added, changed and removed keys", () => {
     { type: "changed", path: ["kind"], before: { z: 1 }, after: 5 },
   ]);
   expect(changesBetween(before, structuredClone(before))).toEqual([]);
+});
+
+test("fromSnapshot() skips a contender that an earlier release has saved", async () => {
+  const format = new Format(await loadCodec("json", { op: "open", path: "/c" }));
+  const stat = { czxid: 1n, mzxid: 1n, version: 0 } as never;
+  const paths = ["/c", `/c/_c_${"a".repeat(32)}-lock-0000000001`];
+  const nodes = paths.map((path) => ({ path, data: Buffer.from("{}"), stat }));
+  const state = new TreeSource(["/c"], format, nestedLayout, undefined, false).fromSnapshot(nodes, 0);
+  expect(await state.read()).toEqual({ kind: "value", value: {} });
 });
