@@ -387,11 +387,14 @@ export class LiveConfig<Value, From extends Origin & { readonly version?: number
 
   #handleInvalid({ reason, issues }: Invalid, { version = -1, mzxid, time }: From): void {
     this.invalid = { reason, issues, version, mzxid, time };
-    this.#options.client.logger.warn(`config ${this.#path}: ignoring an invalid change`, this.invalid);
+    // The schema validates the merged value, so any layer may be the cause.
+    const { paths } = this.#options.binding;
+    const subject = paths.length === 1 ? this.#path : `merged from ${paths.join(", ")}`;
+    this.#options.client.logger.warn(`config ${subject}: ignoring an invalid change`, this.invalid);
     this.events.emit("invalid", this.invalid);
     this.#serveSnapshot();
     this.#opening?.settle?.reject(
-      new ConfigInvalidError(`config ${this.#path} is invalid`, this.invalid, { op: "open", path: this.#path }),
+      new ConfigInvalidError(`config ${subject} is invalid`, this.invalid, { op: "open", path: this.#path }),
     );
   }
 

@@ -156,3 +156,10 @@ test("ConfigTree under a chroot catches up after session expiry and a recreated 
 test.each([[[]], ["no-slash"], [["/a", "no-slash"]]])("ConfigTree.open() rejects the paths %o", async (paths) => {
   await expect(ConfigTree.open(client, paths)).rejects.toMatchObject({ code: "INVALID_ARGUMENT" });
 });
+
+test("ConfigTree.open() names all layers if their merged value is invalid", async () => {
+  await put({ "/shared/db": '{"host":"a","port":1}', "/canary/db/port": '"x"' });
+  await expect(ConfigTree.open(client, ["/shared", "/canary"], { schema })).rejects.toThrow(
+    "config merged from /shared, /canary is invalid: db.port",
+  );
+});
