@@ -1,4 +1,5 @@
-import type { RandomSource } from "@quorate/core";
+import { InvalidArgumentError, type RandomSource } from "@quorate/core";
+import { invalidArgument } from "@quorate/core/internal";
 import type { ServiceInstance } from "../entry/service-instance.ts";
 
 /** The information that a strategy may use in addition to the candidates. */
@@ -27,6 +28,15 @@ export type Strategy<Payload = unknown> = (
   candidates: readonly ServiceInstance<Payload>[],
   context: PickContext,
 ) => number;
+
+/** @throws InvalidArgumentError */
+export function checkStrategy(strategy: unknown, context: { readonly op: string; readonly path?: string }): void {
+  if (typeof strategy !== "function") throw invalidArgument("strategy", "a function", strategy, context);
+  for (const [name, factory] of Object.entries({ roundRobin, weighted, sticky, leastLoaded, random: atRandom })) {
+    if (strategy !== factory) continue;
+    throw new InvalidArgumentError(`strategy must be the result of ${name}(), got the function itself`, context);
+  }
+}
 
 /**
  * Picks the least recently picked instance, new instances first. Each instance is therefore picked once per round, even

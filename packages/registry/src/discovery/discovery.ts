@@ -1,9 +1,9 @@
 import type { Logger, RandomSource } from "@quorate/core";
-import { callOptionNames, checkOptions, guarded, invalidArgument } from "@quorate/core/internal";
+import { callOptionNames, checkOptions, guarded } from "@quorate/core/internal";
 import type { CallOptions } from "@quorate/core/recipe";
 import { type EjectionPolicy, resolvedPolicy } from "../balancing/ejection.ts";
 import { checkFilter, type InstanceFilter } from "../balancing/filter.ts";
-import { roundRobin, type Strategy } from "../balancing/strategies.ts";
+import { checkStrategy, roundRobin, type Strategy } from "../balancing/strategies.ts";
 import { WarmUp } from "../balancing/warm-up.ts";
 import { EntryDecoder, type InvalidEntry, instanceIn } from "../entry/entry-decoder.ts";
 import { type AvailabilityOptions, checkAvailabilityOptions } from "./availability-options.ts";
@@ -80,9 +80,7 @@ export class Discovery {
   async #discover<Payload>(layout: Layout<Payload>, options: ViewOptions<Payload>): Promise<Service<Payload>> {
     const { name, path, open, decode, isKeyedById } = layout;
     const { strategy = roundRobin(), filter, ejection = {}, signal, timeoutMs } = options;
-    if (typeof strategy !== "function") {
-      throw invalidArgument("strategy", "a function", strategy, { op: "discover", path });
-    }
+    checkStrategy(strategy, { op: "discover", path });
     checkFilter(filter, "discover");
     const policy = ejection === false ? undefined : resolvedPolicy(ejection);
     const context = { op: "discover", path };

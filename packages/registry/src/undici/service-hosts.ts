@@ -1,6 +1,7 @@
 import { ClosedError, type Logger, NoAuthError } from "@quorate/core";
 import { inBackground, invalidArgument } from "@quorate/core/internal";
 import type { CallOptions } from "@quorate/core/recipe";
+import { checkStrategy } from "../balancing/strategies.ts";
 import { type AvailabilityOptions, checkAvailabilityOptions } from "../discovery/availability-options.ts";
 import type { ServiceSource, ViewOptions } from "../discovery/discovery.ts";
 import type { Service } from "../discovery/service.ts";
@@ -55,6 +56,7 @@ export class ServiceHosts {
     op: string,
   ) {
     const { strategy, filter, ejection, timeoutMs = discoverTimeoutMs, suffix = ".service", names = {} } = options;
+    if (strategy !== undefined) checkStrategy(strategy, { op });
     this.#registry = registry;
     this.#logger = registry.logger;
     this.#callOptions = { timeoutMs, signal: this.#closing.signal };
