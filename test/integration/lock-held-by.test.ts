@@ -19,6 +19,7 @@ interface Acquirable {
 
 const kinds: readonly [kind: string, of: (client: Client, id: string) => Acquirable][] = [
   ["a mutex", (client, id) => new Mutex(client, path, { id })],
+  ["a reentrant mutex", (client, id) => new Mutex(client, path, { id, reentrant: true })],
   ["a semaphore", (client, id) => new Semaphore(client, path, { id, limit: 1 })],
   ["a write lock", (client, id) => new ReadWriteLock(client, path, { id }).write],
   ["a read lock", (client, id) => new ReadWriteLock(client, path, { id })[id === "holder" ? "write" : "read"]],
@@ -46,7 +47,7 @@ test.each(kinds)("the TimeoutError of %s says if the holder is the same client",
   await using _lease = await of(one, "holder").acquire();
   const { message } = (await failureOf(of(one, "waiter").acquire({ timeoutMs: 50 }))) as Error;
   expect(message).toContain("The holder is this client. If this call is nested");
-  expect(message.includes("reentrant")).toBe(kind === "a mutex" || kind === "a multi-lock");
+  expect(message.includes("reentrant")).toBe(kind === "a mutex");
 });
 
 test.each([{}, { handOffs: 4 }])("a nested run() of a mutex with %o names the option reentrant", async (options) => {

@@ -64,6 +64,7 @@ export abstract class Lock<Options extends CallOptions = CallOptions, Held exten
   protected readonly resource: LeasedResource;
   readonly #optionNames: OptionNames<Options>;
   readonly #subject: string;
+  readonly #isNonReentrantMutex: boolean;
 
   /**
    * @param optionNames the options that `acquire()` accepts
@@ -79,6 +80,9 @@ export abstract class Lock<Options extends CallOptions = CallOptions, Held exten
     this.resource = { kind, path };
     this.#optionNames = optionNames;
     this.#subject = `${kind} ${path}`;
+    // A multi-lock has the same kind, but no owners.
+    const isMutex = kind === "lock" && "owner" in optionNames.names;
+    this.#isNonReentrantMutex = isMutex && Reflect.get(options, "reentrant") !== true;
   }
 
   /**
@@ -188,7 +192,7 @@ export abstract class Lock<Options extends CallOptions = CallOptions, Held exten
       const { op, path, outcome } = error;
       const nesting =
         ". The holder is this client. If this call is nested in the holder's callback, it waits for itself";
-      const remedy = this.resource.kind === "lock" ? ': see the option "reentrant" of Mutex' : "";
+      const remedy = this.#isNonReentrantMutex ? ': see the option "reentrant" of Mutex' : "";
       const hint = holder.isOwn ? nesting + remedy : "";
       throw new TimeoutError(`${error.message}; ${holder.text}${hint}`, { op, path, outcome });
     });
