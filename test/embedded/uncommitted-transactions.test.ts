@@ -6,6 +6,7 @@ import { Shards } from "@quorate/shards";
 import { Queue } from "@quorate/sync";
 import { EmbeddedServer } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { eventually } from "../support/eventually.ts";
 
 let server: EmbeddedServer;
 let client: Client;
@@ -30,7 +31,7 @@ afterEach(async () => {
   await server.close();
 });
 
-type Callback = (lease: Pick<Lease, "transaction">) => unknown;
+type Callback = (lease: Pick<Lease, "transaction" | "signal">) => unknown;
 
 /** Runs a loop until it has called the callback once. */
 function once(
@@ -101,6 +102,21 @@ describe.each(Object.entries(recipes))("the callback of a %s", (_, run) => {
     expect(warnings).toEqual([]);
   });
 
+  test("logs none if it returns after the loss of its lease", async () => {
+    let [isCalled, hasReturned] = [false, false];
+    await run(async (lease) => {
+      if (isCalled) return;
+      isCalled = true;
+      lease.transaction().set("/data", "new");
+      const { session } = client;
+      server.expireSession(session.id);
+      await eventually(() => session.signal.aborted);
+      hasReturned = true;
+    }).catch(() => {});
+    await eventually(() => hasReturned);
+    expect(warnings).toEqual([]);
+  });
+
   test("logs none if it throws", async () => {
     await run(fails).catch(() => {});
     expect(warnings).toEqual([]);
@@ -165,4 +181,31 @@ test("a transaction is not thenable, so an async function can return it", async 
   });
   expect(await stored()).toBe("new");
   expect(warnings).toEqual([]);
+});
+
+test("the callbacks of a schedule and a queue log no warning if they return after their timeout", async () => {
+  const stops: Callback = async (lease) => {
+    lease.transaction().set("/data", "new");
+    await eventually(() => lease.signal.aborted);
+  };
+  await runSchedule(stops, { runTimeoutMs: 100 });
+  const queue = new Queue(client, "/queue");
+  await queue.put(1);
+  await once(stops, (inner, signal) => queue.run(inner, { signal, itemTimeoutMs: 100 }));
+  expect(warnings).toEqual([]);
+});
+
+test("the callback of a queue logs the warning if it calls ack() but not commit()", async () => {
+  const queue = new Queue(client, "/it");
+  await queue.put(1);
+  await once(forgets, (inner, signal) =>
+    queue.run(
+      async (item) => {
+        await inner(item);
+        await item.ack();
+      },
+      { signal },
+    ),
+  );
+  expect(warnings).toHaveLength(1);
 });

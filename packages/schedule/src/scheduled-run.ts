@@ -89,7 +89,7 @@ export async function invoke(
   let failure: CallbackResult["failure"];
   try {
     await callback(run);
-    warnIfUncommitted(view, `schedule ${path}`, client);
+    if (timeout?.signal.aborted !== true) warnIfUncommitted(view, `schedule ${path}`, client);
   } catch (error) {
     failure = { error };
   }

@@ -231,8 +231,9 @@ export class LeasedItem<Value> implements QueueItem<Value> {
     return found && { error: found.error, isCaught: uncaught === undefined };
   }
 
-  static leaseOf(item: LeasedItem<unknown>): object {
-    return item.#lease;
+  /** Undefined after a loss or a timeout. */
+  static leaseOf(item: LeasedItem<unknown>): NodeLease | undefined {
+    return item.#interruption === undefined ? item.#lease : undefined;
   }
 
   /** Aborts the signal, and fails an ack that is waiting for its `with`. */

@@ -95,7 +95,8 @@ export class Worker<Value> {
       .then(noFailure, (error: unknown) => ({ error }));
     const failed = await LeasedItem.failedCall(item);
     const { client, layout } = this.#parts;
-    if (failure === undefined) warnIfUncommitted(LeasedItem.leaseOf(item), `queue ${layout.root}`, client);
+    const lease = LeasedItem.leaseOf(item);
+    if (failure === undefined && lease !== undefined) warnIfUncommitted(lease, `queue ${layout.root}`, client);
     if (failure !== undefined || failed === undefined || failed.error instanceof LeaseLostError) return failure;
     // A plain ack would drop the writes of `with` unnoticed.
     if (!failed.isCaught) return failed;

@@ -2,10 +2,12 @@ import { ErrorCode } from "@quorate/protocol";
 import type { Data } from "../../arguments/arguments.ts";
 import { type CallOptions } from "../../async/deadline.ts";
 import type { Logger } from "../../diagnostics/logger.ts";
+import type { LeaseLostError } from "../../errors/client-errors.ts";
 import { errorFromServer, ServerError } from "../../errors/server-errors.ts";
 import type { CreateNodeOptions } from "../../operations/creation.ts";
 import type { Transaction, TransactionResult } from "../../operations/transaction.ts";
-import type { LeaseTransaction } from "./lease.ts";
+import { peek } from "../../session/peek.ts";
+import type { Lease, LeaseTransaction } from "./lease.ts";
 
 /** A holder's znode that guards a transaction. */
 export interface Fence {
@@ -25,14 +27,22 @@ export interface Fence {
 const uncommitted = new WeakMap<object, number>();
 const warnedClients = new WeakSet<object>();
 
+type Checked = Pick<Lease, "assertHeld">;
+
 /**
  * Call it when a callback has returned normally. `await lease.transaction().set(…)` compiles and resolves, so nothing
  * else reports a missing `commit()`. Logs once for each client.
  *
  * @param lease a lease or view that no other callback uses
  */
-export function warnIfUncommitted(lease: object, subject: string, client: { readonly logger: Logger }): void {
+export function warnIfUncommitted(lease: Checked, subject: string, client: { readonly logger: Logger }): void {
   if (!uncommitted.get(lease) || warnedClients.has(client)) return;
+  try {
+    peek(() => lease.assertHeld());
+  } catch (error) {
+    // After a loss, the callback is right to drop its transaction. A release, such as `ack()`, is not a loss.
+    if ((error as LeaseLostError).reason !== "released") return;
+  }
   warnedClients.add(client);
   client.logger.warn(
     `the callback of ${subject} returned with an uncommitted transaction, which writes nothing until you call commit()`,

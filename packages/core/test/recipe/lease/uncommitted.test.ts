@@ -15,7 +15,7 @@ function newLease(): NodeLease {
 }
 
 /** The warnings of a new client that checks this lease twice. */
-function warningsFor(lease: object): unknown[] {
+function warningsFor(lease: Pick<Lease, "assertHeld">): unknown[] {
   const warn = vi.fn();
   const client = { logger: { ...silentLogger, warn } };
   warnIfUncommitted(lease, "lock /a", client);
