@@ -12,7 +12,7 @@ import { parseDuration } from "./option-values.ts";
 import { messageOf, type Output } from "./output.ts";
 import type { Run } from "./run.ts";
 import { safeLine } from "./safe-text.ts";
-import { spawnProgram } from "./spawn.ts";
+import { spawnError, spawnProgram } from "./spawn.ts";
 import { killProcessTree } from "./windows-process-tree.ts";
 
 const pollIntervalMs = 20;
@@ -129,11 +129,7 @@ function pendingSignals(): Promise<void> {
 
 function exitStatusOf(child: ChildProcess, program: string): Promise<number> {
   return new Promise((resolve, reject) => {
-    child.once("error", (error: NodeJS.ErrnoException) => {
-      const status = error.code === "ENOENT" ? ExitStatus.notFound : ExitStatus.notExecutable;
-      const why = error.code === "ENOENT" ? "command not found" : (error.code ?? error.message);
-      reject(new CommandError(`cannot run ${program}: ${why}`, status, { cause: error }));
-    });
+    child.once("error", (error) => reject(spawnError(program, error)));
     child.once("exit", (code, signal) => {
       resolve(signal === null ? (code ?? ExitStatus.failed) : statusOfSignal(constants.signals[signal]));
     });

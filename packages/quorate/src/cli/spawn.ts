@@ -11,9 +11,25 @@ interface Resolver {
 /**
  * Like `spawn()`, but on Windows it also starts batch files, such as `npm`, and scripts with a `#!` line.
  *
- * @throws CommandError if the program is a batch file and an argument contains a line break
+ * @throws CommandError if the start fails immediately, or if an argument of a batch file contains a line break
  */
 export function spawnProgram(program: string, args: readonly string[], options: SpawnOptions): ChildProcess {
+  try {
+    return spawnOnPlatform(program, args, options);
+  } catch (error) {
+    // Node.js emits a few errors, such as ENOENT, and throws the others, such as ENOTDIR.
+    throw "syscall" in (error as Error) ? spawnError(program, error as Error) : error;
+  }
+}
+
+/** The error for a program that could not be started, with the status that `env` would have. */
+export function spawnError(program: string, error: NodeJS.ErrnoException): CommandError {
+  const status = error.code === "ENOENT" ? ExitStatus.notFound : ExitStatus.notExecutable;
+  const why = error.code === "ENOENT" ? "command not found" : (error.code ?? error.message);
+  return new CommandError(`cannot run ${program}: ${why}`, status, { cause: error });
+}
+
+function spawnOnPlatform(program: string, args: readonly string[], options: SpawnOptions): ChildProcess {
   const file = process.platform === "win32" && (crossSpawn as unknown as Resolver)._parse(program, [], options).file;
   if (!file) return spawn(program, args, options);
   if (!/\.(bat|cmd)$/i.test(file)) return crossSpawn(program, args, options);

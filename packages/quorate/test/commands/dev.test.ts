@@ -109,3 +109,11 @@ test("dev exits before listening if the --import file is invalid", async () => {
     stderr: expect.stringContaining("not written by 'quorate export'"),
   });
 });
+
+test.skipIf(process.platform === "win32").each([
+  ["ENOTDIR", `${process.execPath}/program`],
+  ["ENAMETOOLONG", `/${"a".repeat(5_000)}`],
+])("dev exits with status 126 if its command fails to start with %s", async (code, program) => {
+  const result = await call(["dev", "--port", "0", "--", program], closedPort);
+  expect(result).toMatchObject({ status: 126, stderr: expect.stringContaining(`cannot run ${program}: ${code}`) });
+});
