@@ -1,187 +1,142 @@
 import { isDeepStrictEqual, types } from "node:util";
-import {
-  type DecodeResult,
-  Format,
-  isPlainObject,
-  isPromise,
-  type LoadedCodec,
-  type MaybePromise,
-  type Schema,
-} from "@quorate/core/internal";
-import { isShared } from "./values.ts";
+import { type DecodeResult, Format, isPlainObject, isPromise, type MaybePromise } from "@quorate/core/internal";
+import { fieldsOf, instancesIn, isReference, isShared } from "./values.ts";
 
 /** What an object shows without a call of its getters, which may change it. */
 interface State {
-  readonly fields: ReadonlyMap<unknown, unknown>;
-  /** The result of an instance's `toJSON()`. */
+  readonly fields: ReadonlyMap<PropertyKey, unknown>;
   readonly json: string | undefined;
-  /** Whether the instance has a state that is not in `fields`. */
-  readonly hasPrivateState: boolean;
-  /** `json`, or else the result of `toString()` if `hasPrivateState`. */
+  /** `json`, or else the result of `toString()` if there are no fields. */
   readonly text: string | undefined;
 }
 
-/** For each decoded instance, the schema's input at the same key; undefined if there is none. */
-const inputs = new WeakMap<object, unknown>();
-/** The states of a tree's instances and their parts, before the application could fill their caches. */
-const initialStates = new WeakMap<object, State>();
+/** Any instance may have state that reflection cannot see, so comparisons use the data that it was decoded from. */
+interface Origin {
+  readonly path: string;
+  /** The stored data at the path, or at the nearest parent that has data, and the stored keys that the value lacks. */
+  readonly inputs: readonly unknown[];
+  /** The state before the application could fill a cache. */
+  readonly state: State;
+}
 
-/** A format that records what `isEqual()` needs to know about the instances in its values. */
+const origins = new WeakMap<object, Origin>();
+
+/** A format that records the origins of the instances in its values. */
 export class ConfigFormat<Value> extends Format<Value> {
   readonly #createsInstances: boolean;
-  readonly #recordsStates: boolean;
 
-  constructor(
-    codec: LoadedCodec,
-    schema: Schema<Value> | undefined,
-    { recordsStates = false }: { readonly recordsStates?: boolean } = {},
-  ) {
+  constructor(...[codec, schema]: ConstructorParameters<typeof Format<Value>>) {
     super(codec, schema);
     this.#createsInstances = schema !== undefined || codec.name.startsWith("own:");
-    this.#recordsStates = recordsStates;
   }
 
-  override validate(decoded: unknown): MaybePromise<DecodeResult<Value>> {
+  /** @param stored the same data as `decoded`, if the caller has a copy that the schema cannot mutate */
+  override validate(decoded: unknown, stored: unknown = decoded): MaybePromise<DecodeResult<Value>> {
+    const record = (result: DecodeResult<Value>): DecodeResult<Value> => {
+      try {
+        if (result.kind === "value" && this.#createsInstances) recordOrigins(result.value, stored);
+      } catch {
+        // A proxy may throw. An instance without an origin differs from every other.
+      }
+      return result;
+    };
     const result = super.validate(decoded);
-    return isPromise(result) ? result.then((late) => this.#record(late, decoded)) : this.#record(result, decoded);
-  }
-
-  #record(result: DecodeResult<Value>, decoded: unknown): DecodeResult<Value> {
-    if (result.kind !== "value" || !this.#createsInstances) return result;
-    try {
-      const instances = instancesIn(result.value, decoded);
-      for (const [instance, input] of instances) inputs.set(instance, input === instance ? undefined : input);
-      if (this.#recordsStates) recordStates(new Set(instances.keys()));
-    } catch {
-      // A proxy may throw. Without a record, the comparison reads the instance itself.
-    }
-    return result;
+    return isPromise(result) ? result.then(record) : record(result);
   }
 }
 
-function recordStates(objects: Set<unknown>): void {
-  for (const item of objects) {
-    if (!isObject(item) || initialStates.has(item)) continue;
+function recordOrigins(value: unknown, stored: unknown): void {
+  if (instancesIn(value).length === 0) return;
+  const dropped: Record<string, unknown> = {};
+  const objects = new Map([[value as object, { path: "", data: stored, nearest: stored }]]);
+  for (const [item, { path, data, nearest }] of objects) {
     const state = stateOf(item);
-    initialStates.set(item, state);
-    for (const inner of state.fields.values()) objects.add(inner);
-  }
-}
-
-/** Maps the class instances in a value, which `copyOf()` shares with the copy, to the part of `input` at their key. */
-export function instancesIn(value: unknown, input?: unknown): Map<object, unknown> {
-  const instances = new Map<object, unknown>();
-  const objects = new Map(isObject(value) ? [[value, input]] : []);
-  for (const [item, data] of objects) {
-    if (isShared(item)) {
-      instances.set(item, data);
-      continue;
-    }
+    const showsNothing = state.fields.size === 0 && state.text === undefined;
+    if (!origins.has(item)) origins.set(item, { path, state, inputs: showsNothing ? [stored] : [nearest, dropped] });
+    const pathOf = (key: PropertyKey): string => path + JSON.stringify(String(key));
     // The indexes of a filtered array do not match those of its input.
-    const isAligned = isObject(data) && fieldOf(data, "length") === fieldOf(item, "length");
-    for (const [key, inner] of fieldsOf(item)) {
-      if (isObject(inner)) objects.set(inner, isAligned ? fieldOf(data, key) : undefined);
+    const isAligned = Array.isArray(item) ? Array.isArray(data) && data.length === item.length : isPlainObject(item);
+    const parts = new Map(isAligned && isReference(data) ? fieldsOf(data) : []);
+    for (const [key, part] of parts) if (!state.fields.has(key)) dropped[pathOf(key)] = part;
+    for (const [key, inner] of state.fields) {
+      if (!isReference(inner) || objects.has(inner)) continue;
+      objects.set(inner, { path: pathOf(key), data: parts.get(key), nearest: parts.get(key) ?? nearest });
     }
   }
-  return instances;
 }
 
 /**
- * The purpose of a comparison, which decides how private state counts.
- *
- * - `versions`: two versions of a tree, as they were decoded. In doubt, they differ.
- * - `draft`: the value before and after the callback of `update()`. In doubt, a new or moved instance differs.
- * - `result`: a draft and the value of the edited document. In doubt, they are equal.
+ * - `versions`: two versions of a tree. Instances need the same origin, and the same state when they were decoded.
+ * - `draft`: the value before and after the callback of `update()`. Instances need the same origin and state.
+ * - `visible`: instances need only the same state.
  */
-export type Comparison = "versions" | "draft" | "result";
+export type Comparison = "versions" | "draft" | "visible";
 
-/** Like `isDeepStrictEqual()`, which misses private fields and takes a filled cache for a change. */
+/** Like `isDeepStrictEqual()`, which misses private state and takes a filled cache for a change. */
 export function isEqual(first: unknown, second: unknown, comparison: Comparison): boolean {
-  if (!isObject(first) || instancesIn(first).size === 0) return isDeepStrictEqual(first, second);
-  const results = new Map<object, Map<object, boolean>>();
-  const read = (item: object): State => (comparison === "versions" && initialStates.get(item)) || stateOf(item);
-  const equal = (a: unknown, b: unknown): boolean => {
-    if (a === b || !isObject(a) || !isObject(b)) return Object.is(a, b);
+  if (!isReference(first) || instancesIn(first).length === 0) return isDeepStrictEqual(first, second);
+  const read = (item: object): State => (comparison === "versions" && origins.get(item)?.state) || stateOf(item);
+  const equal = memoized((a, b) => {
     if (Object.getPrototypeOf(a) !== Object.getPrototypeOf(b)) return false;
-    if (hasNativeState(a)) return isDeepStrictEqual(a, b);
+    if (nativeTypes.some((is) => is(a))) return isDeepStrictEqual(a, b);
     if (types.isDate(a) && types.isDate(b) && !Object.is(a.getTime(), b.getTime())) return false;
-    const known = results.get(a) ?? new Map<object, boolean>();
-    if (!known.has(b)) {
-      // A circular reference finds the provisional result.
-      results.set(a, known.set(b, true));
-      known.set(b, equalObjects(a, b));
-    }
-    return known.get(b) === true;
-  };
-  const equalObjects = (a: object, b: object): boolean => {
     const [ofA, ofB] = [read(a), read(b)];
     if (ofA.text !== ofB.text) return false;
-    if (comparison !== "result" && inputs.has(a) && inputs.has(b) && !equal(inputs.get(a), inputs.get(b))) return false;
+    if (comparison !== "visible" && isShared(a) && !textPrototypes.has(Object.getPrototypeOf(a))) {
+      const [from, to] = [origins.get(a), origins.get(b)];
+      if (from === undefined || from.path !== to?.path) return false;
+      if (!from.inputs.every((input, i) => isSameInput[comparison](input, to.inputs[i]))) return false;
+    }
+    if (comparison === "versions" || !isShared(a)) return equalFields(ofA, ofB);
     // Only the result of toJSON() would be written.
-    if (comparison !== "versions" && ofA.json !== undefined) return true;
-    const isOpaque = ofA.hasPrivateState && ofA.text === undefined;
-    if (comparison === "versions" && isOpaque && (ofA.fields.size === 0 || inputs.get(a) === undefined)) return false;
-    if (comparison === "draft" && isOpaque && inputs.has(a) !== inputs.has(b)) return false;
-    if (equalFields(ofA, ofB)) return true;
-    if (comparison === "versions" || !isShared(a)) return false;
+    if (ofA.json !== undefined || equalFields(ofA, ofB)) return true;
     // The callback may have printed an instance that caches its text. Printing both makes their fields equal again.
-    const text = resultOf(a, "toString");
-    return text !== undefined && text === resultOf(b, "toString") && equalFields(stateOf(a), stateOf(b));
-  };
+    return resultOf(a, "toString") === resultOf(b, "toString") && equalFields(stateOf(a), stateOf(b));
+  });
   const equalFields = ({ fields: a }: State, { fields: b }: State): boolean =>
     a.size === b.size && [...a].every(([key, item]) => b.has(key) && equal(item, b.get(key)));
   return equal(first, second);
 }
 
-/**
- * The value with the instances of its twin, a second decoding of the same data. Where the two differ, as they do in a
- * default that the schema generates, the value's own part stays.
- */
-export function withInstancesOf(value: unknown, twin: unknown, around: readonly object[] = []): unknown {
-  if (typeof value !== "object" || value === null || around.includes(value)) return value;
-  if (isEqual(value, twin, "draft")) return twin;
-  if (isShared(value)) return value;
-  const part = (item: unknown, key: string | number): unknown =>
-    withInstancesOf(item, Reflect.get(Object(twin) as object, key), [...around, value]);
-  if (Array.isArray(value)) return value.map(part);
-  if (!isPlainObject(value)) return value;
-  return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, part(item, key)]));
-}
+/** Node.js can compare the whole content of these. */
+const nativeTypes = [
+  types.isAnyArrayBuffer,
+  types.isArrayBufferView,
+  types.isCryptoKey,
+  types.isKeyObject,
+  types.isNativeError,
+];
+/** The text of these is their whole state. A subclass may have more. */
+const textPrototypes = new Set<unknown>([URL.prototype, URLSearchParams.prototype, RegExp.prototype]);
 
-/** Whether only Node.js can compare the object's content. */
-function hasNativeState(item: object): boolean {
-  const { isAnyArrayBuffer, isArrayBufferView, isCryptoKey, isKeyObject, isNativeError } = types;
-  return [isAnyArrayBuffer, isArrayBufferView, isCryptoKey, isKeyObject, isNativeError].some((is) => is(item));
+const isSameInput = {
+  draft: memoized((a, b) => isEqual(a, b, "visible")),
+  // A custom codec puts instances into the input. A tree reuses them for as long as their znode is unchanged.
+  versions: memoized((a, b) => {
+    const others = instancesIn(b);
+    return instancesIn(a).every((instance, i) => instance === others[i]) && isDeepStrictEqual(a, b);
+  }),
+};
+
+/** Compares each pair of objects once. A circular reference counts as equal while its comparison runs. */
+function memoized(compare: (a: object, b: object) => boolean): (a: unknown, b: unknown) => boolean {
+  const results = new WeakMap<object, WeakMap<object, boolean>>();
+  return (a, b) => {
+    if (a === b || !isReference(a) || !isReference(b)) return Object.is(a, b);
+    const known = results.get(a) ?? new WeakMap<object, boolean>();
+    if (!known.has(b)) {
+      results.set(a, known.set(b, true));
+      known.set(b, compare(a, b));
+    }
+    return known.get(b) === true;
+  };
 }
 
 function stateOf(item: object): State {
   const fields = new Map(fieldsOf(item));
-  const isInstance = isShared(item) && !ArrayBuffer.isView(item);
-  const hasPrivateState = isInstance && (fields.size === 0 || usesPrivateNames(item));
+  const isInstance = isShared(item) && !ArrayBuffer.isView(item) && typeof item !== "function";
   const json = isInstance ? resultOf(item, "toJSON") : undefined;
-  return { fields, json, hasPrivateState, text: json ?? (hasPrivateState ? resultOf(item, "toString") : undefined) };
-}
-
-/** The enumerable data properties, and the entries of a map or a set. */
-function* fieldsOf(item: object): Generator<[PropertyKey, unknown]> {
-  if (ArrayBuffer.isView(item)) return;
-  if (types.isMap(item) || types.isSet(item)) yield [Symbol.iterator, [...item]];
-  for (const key of Reflect.ownKeys(item)) {
-    const field = Object.getOwnPropertyDescriptor(item, key);
-    if (field?.enumerable === true && "value" in field) yield [key, field.value];
-  }
-}
-
-function fieldOf(item: object, key: PropertyKey): unknown {
-  return Object.getOwnPropertyDescriptor(item, key)?.value;
-}
-
-/** Reflection cannot list private fields, but the source of a class shows their use. */
-function usesPrivateNames(item: object): boolean {
-  const prototype = Object.getPrototypeOf(item) as object | null;
-  return (
-    prototype !== null && (String(fieldOf(prototype, "constructor")).includes("this.#") || usesPrivateNames(prototype))
-  );
+  return { fields, json, text: json ?? (isInstance && fields.size === 0 ? resultOf(item, "toString") : undefined) };
 }
 
 /** The result of a method as JSON; undefined if the class does not define the method, or if it throws. */
@@ -193,8 +148,4 @@ function resultOf(instance: object, name: "toJSON" | "toString"): string | undef
   } catch {
     return undefined;
   }
-}
-
-function isObject(value: unknown): value is object {
-  return typeof value === "object" && value !== null;
 }

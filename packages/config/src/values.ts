@@ -47,6 +47,31 @@ export function isShared(value: object): boolean {
   return !(isBuiltIn && isPlainObject(prototype));
 }
 
+/** The instances and functions in a value, which `copyOf()` shares with the copy. */
+export function instancesIn(value: unknown): object[] {
+  const instances: object[] = [];
+  const objects = new Set(isReference(value) ? [value] : []);
+  for (const item of objects) {
+    if (isShared(item)) instances.push(item);
+    else for (const [, inner] of fieldsOf(item)) if (isReference(inner)) objects.add(inner);
+  }
+  return instances;
+}
+
+/** The enumerable data properties, and the entries of a map or a set. */
+export function* fieldsOf(item: object): Generator<[PropertyKey, unknown]> {
+  if (ArrayBuffer.isView(item)) return;
+  if (types.isMap(item) || types.isSet(item)) yield [Symbol.iterator, [...item]];
+  for (const key of Reflect.ownKeys(item)) {
+    const field = Object.getOwnPropertyDescriptor(item, key);
+    if (field?.enumerable === true && "value" in field) yield [key, field.value];
+  }
+}
+
+export function isReference(value: unknown): value is object {
+  return (typeof value === "object" && value !== null) || typeof value === "function";
+}
+
 const same = <T>(value: T): T => value;
 
 function copied(value: unknown, finish: (value: object) => object, known: Map<object, object>): unknown {

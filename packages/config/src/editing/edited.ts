@@ -73,7 +73,7 @@ async function wantedDocument<Value>(
   if (!isSame(whole, partial)) {
     const ofPartial = await format.validate(partial);
     const isWanted = (value: unknown): boolean =>
-      isSame(value, next, "result") || (ofWhole.kind === "value" && isSame(value, ofWhole.value, "result"));
+      isSame(value, next, "visible") || (ofWhole.kind === "value" && isSame(value, ofWhole.value, "visible"));
     if (ofPartial.kind === "value" && isWanted(ofPartial.value)) return { kind: "value", value: partial };
   }
   return ofWhole.kind === "invalid" ? ofWhole : { kind: "value", value: whole };
@@ -120,7 +120,16 @@ function encodedLike(before: Uint8Array, text: string): Uint8Array {
 function merged(syntax: Syntax, document: unknown, current: unknown, next: unknown, path: Path = []): unknown {
   if (isSame(next, current) || isSame(next, document)) return document;
   if (isMap(document) && isMap(next)) return mergedMap(syntax, document, current, next, path);
-  if (!Array.isArray(document) || !Array.isArray(next)) return normalized(syntax, next, path);
+  const isList = Array.isArray(document) && Array.isArray(next);
+  const result = isList ? mergedList(syntax, document, current, next, path) : normalized(syntax, next, path);
+  // The instances differ at most in private state. Writing them could replace a password with its redacted form.
+  if (isSame(next, current, "visible") && !isSame(result, document)) {
+    throw new EditError("has a new or moved instance that needs a toJSON() that returns its stored form", path);
+  }
+  return result;
+}
+
+function mergedList(syntax: Syntax, document: unknown[], current: unknown, next: unknown[], path: Path): unknown {
   const isInStep = Array.isArray(current) && current.length === document.length;
   const before: readonly unknown[] = isInStep ? current : document;
   const partners = partnersOf(before, next);
@@ -141,9 +150,9 @@ function mergedMap(syntax: Syntax, document: Members, current: unknown, next: Me
     else if (!wasVisible(key)) entries.push([key, value]);
   }
   for (const [key, item] of Object.entries(next)) {
-    // An unchanged schema default is not written to the document.
-    if (Object.hasOwn(document, key) || (wasVisible(key) && isSame(item, member(current, key)))) continue;
-    entries.push([key, normalized(syntax, item, [...path, key])]);
+    if (Object.hasOwn(document, key)) continue;
+    // An unchanged schema default stays undefined, so it is not written to the document.
+    entries.push([key, merged(syntax, undefined, member(current, key), item, [...path, key])]);
   }
   return Object.fromEntries(entries.filter(([, value]) => value !== undefined));
 }

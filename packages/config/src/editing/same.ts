@@ -1,6 +1,7 @@
 import { types } from "node:util";
 import { isPlainObject } from "@quorate/core/internal";
 import { type Comparison, isEqual } from "../instances.ts";
+import { isReference } from "../values.ts";
 
 export type Members = Readonly<Record<string, unknown>>;
 
@@ -47,7 +48,7 @@ export function differenceOf(
   if (types.isDate(a) && types.isDate(b)) return Object.is(a.getTime(), b.getTime()) ? undefined : [];
   if (typeof a === "bigint" && typeof b === "number") return Number(a) === b ? undefined : [];
   if (typeof a === "number" && typeof b === "bigint") return Number(b) === a ? undefined : [];
-  return typeof a === "object" && isEqual(a, b, comparison) ? undefined : [];
+  return isReference(a) && isEqual(a, b, comparison) ? undefined : [];
 }
 
 /** With more comparisons than this, a list is compared only from both ends. */

@@ -4,7 +4,6 @@ import {
   assertDepth,
   DecodedSize,
   type DecodeResult,
-  Format,
   historyName,
   isWithin,
   LimitError,
@@ -14,6 +13,7 @@ import {
   slotBytes,
   type ValueIssue,
 } from "@quorate/core/internal";
+import type { ConfigFormat } from "../instances.ts";
 import type { SnapshotNode } from "../live/snapshot.ts";
 import { type ConfigState, type Origin, wasRead } from "../live/state.ts";
 import { copyOf, dateOf } from "../values.ts";
@@ -31,7 +31,7 @@ type Node = SnapshotNode | CachedNode;
 /** Builds one value from the znodes of all layers. */
 export class TreeSource<Value> {
   readonly #roots: readonly string[];
-  readonly #format: Format<Value>;
+  readonly #format: Pick<ConfigFormat<Value>, "decode" | "validate">;
   readonly #layout: Layout;
   readonly #fallback: unknown;
   /** The decoded znodes, so that an unchanged znode is not decoded again. */
@@ -42,7 +42,13 @@ export class TreeSource<Value> {
   #isFirst = true;
 
   /** @param fallback the lowest layer */
-  constructor(roots: readonly string[], format: Format<Value>, layout: Layout, fallback: unknown, hasSchema: boolean) {
+  constructor(
+    roots: readonly string[],
+    format: Pick<ConfigFormat<Value>, "decode" | "validate">,
+    layout: Layout,
+    fallback: unknown,
+    hasSchema: boolean,
+  ) {
     this.#hasSchema = hasSchema;
     this.#roots = roots;
     this.#format = format;
@@ -107,7 +113,7 @@ export class TreeSource<Value> {
       const result = await this.#merge(layers);
       if (result.kind !== "value") return result;
       // A schema may change its input, which shares objects with the decoded znodes.
-      return await this.#format.validate(this.#hasSchema ? copyOf(result.value) : result.value);
+      return await this.#format.validate(this.#hasSchema ? copyOf(result.value) : result.value, result.value);
     } catch (error) {
       const message = error instanceof LimitError ? error.message : "cannot be merged";
       return { kind: "invalid", reason: "undecodable", issues: [{ message, path: [] }] };

@@ -1,11 +1,11 @@
 import { type Stat, type Znode } from "@quorate/core";
-import { type EncodedValue, exceededLimit, isSameBytes } from "@quorate/core/internal";
+import { type EncodedValue, exceededLimit, isPlainObject, isSameBytes } from "@quorate/core/internal";
 import { TypedValue } from "@quorate/core/recipe";
 import { edited } from "../editing/edited.ts";
 import type { Syntax } from "../editing/syntax.ts";
 import { ConfigInvalidError } from "../errors.ts";
-import { instancesIn, isEqual, withInstancesOf } from "../instances.ts";
-import { copyOf, treeOf } from "../values.ts";
+import { isEqual } from "../instances.ts";
+import { copyOf, instancesIn, isShared, treeOf } from "../values.ts";
 
 /** A value that was written, or that was stored already. */
 export interface Changed<Value> {
@@ -29,7 +29,7 @@ export async function planUpdate<Value>(
 > {
   const { value, isStored } = await typed.valueIn(node, "update");
   // Instances cannot be copied, so the draft gets its own from a second decoding.
-  const hasInstances = instancesIn(value).size > 0;
+  const hasInstances = instancesIn(value).length > 0;
   const source = hasInstances ? (withInstancesOf(value, (await typed.valueIn(node, "update")).value) as Value) : value;
   // Parts of a schema's output may belong to the schema, such as its defaults.
   const draft = syntax === undefined ? copyOf(source) : treeOf(source);
@@ -64,4 +64,19 @@ async function bytesOf<Value>(
 ): Promise<Uint8Array | null> {
   const written = await typed.format.write(value);
   return written.kind === "value" ? written.data : null;
+}
+
+/**
+ * The value with the instances of its twin, a second decoding of the same data. Where the two differ, as they do in a
+ * default that the schema generates, the value's own part stays.
+ */
+function withInstancesOf(value: unknown, twin: unknown, around: readonly object[] = []): unknown {
+  if (typeof value !== "object" || value === null || around.includes(value)) return value;
+  if (isEqual(value, twin, "draft")) return twin;
+  if (isShared(value)) return value;
+  const part = (item: unknown, key: string | number): unknown =>
+    withInstancesOf(item, Reflect.get(Object(twin) as object, key), [...around, value]);
+  if (Array.isArray(value)) return value.map(part);
+  if (!isPlainObject(value)) return value;
+  return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, part(item, key)]));
 }

@@ -1,10 +1,12 @@
 import { createSecretKey } from "node:crypto";
 import { createRequire } from "node:module";
+import { BlockList } from "node:net";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import * as z from "zod";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { ConfigTree, ConfigWatcher } from "../../src/index.ts";
 import { clientOf, startServer } from "../support/servers.ts";
+import { type Change, updated } from "../support/updated.ts";
 
 const { Range } = createRequire(import.meta.url)("semver") as { Range: new (text: string) => object };
 
@@ -110,7 +112,9 @@ test.each([Range, Lazy, Private])("update() and a tree call no getter of %o", as
 });
 
 test.each([
-  [Range, "limit"],
+  [RegExp, "limit"],
+  [URLSearchParams, "limit"],
+  [Range, "limit,renamed"],
   [PartlyPrivate, "limit,renamed"],
 ])("a tree reports a change of %o under a key that the schema renames", async (Class, first) => {
   const schema = schemaOf((text) => new Class(text)).transform(({ limit, item }) => ({ limit, renamed: item }));
@@ -156,4 +160,116 @@ test("a tree reports a rotated KeyObject under a key that the schema renames", a
   const stored = schemaOf((text) => createSecretKey(Buffer.from(text)));
   const schema = stored.transform(({ limit, item }) => ({ limit, renamed: item }));
   expect(await reportedKeys(schema)).toEqual(["limit", "renamed"]);
+});
+
+class Login {
+  readonly scheme = "basic";
+}
+const passwords = new WeakMap<object, string>();
+/** What compilers make of a private field below ES2022. */
+class Compiled extends Login {
+  constructor(text: string) {
+    super();
+    passwords.set(this, text);
+  }
+}
+class Masked extends Compiled {
+  override toString(): string {
+    return "***";
+  }
+}
+function blockListOf(text: string): BlockList {
+  const list = new BlockList();
+  list.addAddress(`192.0.2.${text}`);
+  return list;
+}
+
+describe.each<[string, Parse]>([
+  ["a private field", (text) => new PartlyPrivate(text)],
+  ["a WeakMap", (text) => new Compiled(text)],
+  ["a closure", (text) => Object.assign(new Login(), { read: () => text })],
+  ["a non-enumerable key", (value) => Object.defineProperty(new Login(), "password", { value })],
+  ["a symbol key", (value) => Object.defineProperty(new Login(), Symbol.for("password"), { value })],
+  ["a native object", blockListOf],
+  ["a field that toJSON() redacts", (text) => new Redacted(text)],
+  ["a field that toString() redacts", (text) => new Masked(text)],
+])("with state in %s", (_, parse) => {
+  const stored = z.object({ limit: z.number(), item: z.string() });
+  const item = z.string().transform(parse);
+
+  test.each<[string, (instance: object) => object]>([
+    ["renamed", (renamed) => ({ renamed })],
+    ["outer,inner", (inner) => ({ outer: { inner } })],
+    ["list", (instance) => ({ list: [instance] })],
+    ["map", (instance) => ({ map: new Map([["a", instance]]) })],
+    ["limit", (limit) => ({ limit })],
+  ])("a tree reports an instance that the schema moves to the path %s", async (path, place) => {
+    expect(await reportedKeys(stored.transform((data) => place(parse(data.item))))).toEqual([path, path]);
+  });
+
+  test("a tree reports no instance if the same data is stored again", async () => {
+    const client = await clientOf(await startServer());
+    await client.create("/app", '{"limit": 1, "item": "1"}');
+    const schema = stored.transform((data) => ({ renamed: parse(data.item) }));
+    await using tree = await ConfigTree.open(client, "/app", { schema });
+    const onChange = vi.fn();
+    tree.on("change", onChange);
+    const { mzxid } = await client.set("/app", '{"item": "1", "limit": 1}');
+    await eventually(() => tree.version.mzxid === mzxid);
+    expect(onChange).not.toHaveBeenCalled();
+  });
+
+  const pair = z.object({ a: item, b: item });
+  const schema = z.object({
+    limit: z.number(),
+    pair,
+    list: z.array(item),
+    map: pair.transform((both) => new Map(Object.entries(both))),
+    renamed: pair.transform(({ a, b }) => ({ x: a, y: b })),
+    outer: pair.transform((both) => Object.assign(new Login(), both)),
+  });
+  const both = { a: "1", b: "2" };
+  const text = JSON.stringify({ limit: 0, pair: both, list: ["1", "2"], map: both, renamed: both, outer: both });
+
+  test.each<[string, Change]>([
+    ["assigned", (draft) => void (draft.pair.a = parse("3"))],
+    ["assigned in a map", (draft) => void draft.map.set("a", parse("3"))],
+    ["assigned in another instance", (draft) => void (draft.outer.a = parse("3"))],
+    ["assigned to a renamed key", (draft) => void (draft.renamed.x = parse("3"))],
+    ["moved", (draft) => void (draft.pair.a = draft.pair.b)],
+    ["swapped in a list", (draft) => void (draft.list = draft.list.toReversed())],
+    ["swapped between renamed keys", (draft) => void (draft.renamed = { x: draft.renamed.y, y: draft.renamed.x })],
+  ])("update() rejects an instance that it cannot store and that was %s", async (__, change) => {
+    await expect(updated("json", text, change, schema)).rejects.toMatchObject({ code: "CONFIG_INVALID" });
+  });
+
+  test("update() preserves the instances that the callback leaves alone", async () => {
+    expect(await updated("json", text, () => {}, schema)).toBeUndefined();
+    expect(await updated("json", text, (draft) => void draft.limit++, schema)).toBe(text.replace("0", "1"));
+    expect(await updated("json", text, (draft) => void draft.list.shift(), schema)).toBe(text.replace('["1",', "["));
+  });
+});
+
+test("a tree reports an instance if the schema overwrites its input", async () => {
+  const schema = z
+    .custom<{ item: unknown }>()
+    .transform((data) => Object.assign(data, { item: new Compiled(String(data.item)) }));
+  expect(await reportedKeys(schema)).toEqual(["limit", "item"]);
+});
+
+test("a tree reports a codec's instance only if its znode changes", async () => {
+  const client = await clientOf(await startServer());
+  for (const name of ["a", "b"]) await client.create(`/app/${name}`, "1", { parents: true });
+  const codec = { decode: (data: Uint8Array) => new Compiled(data.join()), encode: String };
+  await using tree = await ConfigTree.open(client, "/app", { codec });
+  const paths: unknown[] = [];
+  tree.on("change", ({ changes }) => paths.push(...changes.map(({ path }) => path)));
+  const { mzxid } = await client.set("/app/b", "2");
+  await eventually(() => tree.version.mzxid === mzxid);
+  expect(paths).toEqual([["b"]]);
+});
+
+test("update() writes nothing if an assigned instance has the stored form", async () => {
+  const schema = z.array(z.string().transform((text) => new Lazy(text)));
+  expect(await updated("json", '["1"]', () => [new Lazy("1")], schema)).toBeUndefined();
 });
