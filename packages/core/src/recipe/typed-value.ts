@@ -10,6 +10,7 @@ import { hasChanged, kindOf, partsOf } from "../value/draft.ts";
 import { type EncodedValue, Format } from "../value/format.ts";
 import { formatInvalid, type Invalid, type InvalidReason, type ValueIssue } from "../value/issues.ts";
 import { AttemptQueue } from "./attempt-queue.ts";
+import { describeType } from "./check-client.ts";
 import { type CompareAndSetOptions, compareAndSet, conflictBackoffMs } from "./compare-and-set.ts";
 
 /** The options of {@link TypedValue}. */
@@ -106,9 +107,9 @@ export class TypedValue<Value, E extends InvalidValueError = InvalidValueError> 
     // A schema can give the draft another kind than the stored value has.
     const stored = await new Format(this.format.codec, undefined).read(node?.data ?? null);
     const kind = kindOf(stored.kind === "value" ? stored.value : this.#fallback);
-    const isPart = isChanged && (parts.has(result) || partsOf(draft).has(result));
+    const isPart = isChanged && result !== null && (parts.has(result) || partsOf(draft).has(result));
     if (kind === "scalar" || ([kind, kindOf(draft)].includes(kindOf(result)) && !isPart)) return result;
-    const returned = isPart ? "a part of the changed draft" : "another kind of value";
+    const returned = isPart ? "a part of the changed draft" : Array.isArray(result) ? "an array" : describeType(result);
     const summary = `the callback returned ${returned}, which would replace the whole ${kind}`;
     const message = "to change the draft, use braces: (draft) => { draft.size = 8; }; to replace the value, call set()";
     throw this.invalidError(
