@@ -13,7 +13,7 @@ interface State {
 /** Any instance may have state that reflection cannot see, so comparisons use the data that it was decoded from. */
 interface Origin {
   readonly path: string;
-  /** The stored data at the path, or at the nearest parent that has data, and the stored keys that the value lacks. */
+  /** The stored data at the path (or else the data around it), and the stored keys that the value lacks. */
   readonly inputs: readonly unknown[];
   /** The state before the application could fill a cache. */
   readonly state: State;
@@ -57,10 +57,12 @@ function recordOrigins(value: unknown, stored: unknown): void {
     // The indexes of a filtered array do not match those of its input.
     const isAligned = Array.isArray(item) ? Array.isArray(data) && data.length === item.length : isPlainObject(item);
     const parts = new Map(isAligned && isReference(data) ? fieldsOf(data) : []);
-    for (const [key, part] of parts) if (!state.fields.has(key)) dropped[pathOf(key)] = part;
+    for (const [key, part] of parts) if (state.fields.get(key) === undefined) dropped[pathOf(key)] = part;
+    // A key that the schema adds to a stored object may be built from any data.
+    const fallback = isAligned && isReference(data) ? stored : nearest;
     for (const [key, inner] of state.fields) {
       if (!isReference(inner) || objects.has(inner)) continue;
-      objects.set(inner, { path: pathOf(key), data: parts.get(key), nearest: parts.get(key) ?? nearest });
+      objects.set(inner, { path: pathOf(key), data: parts.get(key), nearest: parts.get(key) ?? fallback });
     }
   }
 }

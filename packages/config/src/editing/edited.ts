@@ -1,10 +1,14 @@
 import { getHeapStatistics } from "node:v8";
 import { DecodedSize, decompress, type Format, type Invalid, utf8 } from "@quorate/core/internal";
+import { isReference, isShared } from "../values.ts";
 import { edit, type Path } from "./editor.ts";
 import { EditError, inexactNumbers } from "./exact-numbers.ts";
 import { differenceOf, isMap, isSame, type Members, member, partnersOf } from "./same.ts";
 import { type Splice, spliced } from "./splices.ts";
 import type { Syntax } from "./syntax.ts";
+
+export const ambiguousInstance =
+  "looks like the instance that it replaces, but would change the stored text; assign its stored form, such as a string";
 
 /** An edited document and the value that readers will decode from it. */
 export type Edited<Value> =
@@ -73,10 +77,21 @@ async function wantedDocument<Value>(
   if (!isSame(whole, partial)) {
     const ofPartial = await format.validate(partial);
     const isWanted = (value: unknown): boolean =>
-      isSame(value, next, "visible") || (ofWhole.kind === "value" && isSame(value, ofWhole.value, "visible"));
+      isResultOf(value, next) || (ofWhole.kind === "value" && isSame(value, ofWhole.value, "visible"));
     if (ofPartial.kind === "value" && isWanted(ofPartial.value)) return { kind: "value", value: partial };
   }
   return ofWhole.kind === "invalid" ? ofWhole : { kind: "value", value: whole };
+}
+
+/** Whether a schema's output matches a draft, in which the callback may have replaced instances with stored forms. */
+function isResultOf(output: unknown, draft: unknown): boolean {
+  const isInstance = (value: unknown): boolean => isReference(value) && isShared(value);
+  if (isInstance(output) && draft !== undefined && !isInstance(draft)) return true;
+  if (!(isMap(output) && isMap(draft)) && !(Array.isArray(output) && Array.isArray(draft))) {
+    return isSame(output, draft, "visible");
+  }
+  const keys = new Set([...Object.keys(output), ...Object.keys(draft)]);
+  return [...keys].every((key) => isResultOf(Reflect.get(output, key), Reflect.get(draft, key)));
 }
 
 function rewritten(
@@ -124,7 +139,7 @@ function merged(syntax: Syntax, document: unknown, current: unknown, next: unkno
   const result = isList ? mergedList(syntax, document, current, next, path) : normalized(syntax, next, path);
   // The instances differ at most in private state. Writing them could replace a password with its redacted form.
   if (isSame(next, current, "visible") && !isSame(result, document)) {
-    throw new EditError("has a new or moved instance that needs a toJSON() that returns its stored form", path);
+    throw new EditError(ambiguousInstance, path);
   }
   return result;
 }

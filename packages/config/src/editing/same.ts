@@ -62,7 +62,7 @@ export function partnersOf(before: readonly unknown[], after: readonly unknown[]
   const partners = Array.from({ length: after.length }, (): number | undefined => undefined);
   pair(
     { from: 0, to: before.length, afterFrom: 0, afterTo: after.length },
-    [isSame, isAlike, isRelated],
+    [isSame, (a, b) => isSame(a, b, "visible"), isAlike, isRelated],
     before,
     after,
     partners,

@@ -1,7 +1,7 @@
 import { type Stat, type Znode } from "@quorate/core";
 import { type EncodedValue, exceededLimit, isPlainObject, isSameBytes } from "@quorate/core/internal";
 import { TypedValue } from "@quorate/core/recipe";
-import { edited } from "../editing/edited.ts";
+import { ambiguousInstance, edited } from "../editing/edited.ts";
 import type { Syntax } from "../editing/syntax.ts";
 import { ConfigInvalidError } from "../errors.ts";
 import { isEqual } from "../instances.ts";
@@ -51,7 +51,8 @@ export async function planUpdate<Value>(
   const written = await edited(typed.format, syntax, node.data ?? new Uint8Array(), value, next);
   if (written.kind === "same") return { kind: "keep", value, stat: node.stat };
   if (written.kind === "written") return { kind: "write", written };
-  const isUneditable = written.reason === "unencodable";
+  // For such an instance, set() is not a remedy: it would store the redacted form of every secret.
+  const isUneditable = written.reason === "unencodable" && written.issues[0]?.message !== ambiguousInstance;
   // If set() would fail too, its error names the cause.
   if (isUneditable && typed.format.codec.findIssue?.(next) !== undefined) await typed.encode(next, "update");
   const summary = isUneditable ? "cannot edit the document in place; replace it with set()" : "the value is invalid";

@@ -273,3 +273,30 @@ test("update() writes nothing if an assigned instance has the stored form", asyn
   const schema = z.array(z.string().transform((text) => new Lazy(text)));
   expect(await updated("json", '["1"]', () => [new Lazy("1")], schema)).toBeUndefined();
 });
+
+test("a tree reports a nested instance without stored data, if the schema masks its source", async () => {
+  const client = await clientOf(await startServer());
+  await client.create("/app", '{"db": {"port": 1}, "password": "1"}');
+  const schema = z
+    .object({ db: z.object({ port: z.number() }), password: z.string() })
+    .transform(({ db, password }) => ({ db: { ...db, login: new Compiled(password) }, password: "***" }));
+  await using tree = await ConfigTree.open(client, "/app", { schema });
+  const paths: unknown[] = [];
+  tree.on("change", ({ changes }) => paths.push(...changes.map(({ path }) => path)));
+  const { mzxid } = await client.set("/app", '{"db": {"port": 1}, "password": "2"}');
+  await eventually(() => tree.version.mzxid === mzxid);
+  expect(paths).toEqual([["db", "login"]]);
+});
+
+test("update() accepts the stored form in place of an instance, and preserves the other instances", async () => {
+  const schema = z.object({ list: z.array(z.string().transform((text) => new Compiled(text))) });
+  const change: Change = (draft) => void (draft.list[0] = "3");
+  expect(await updated("json", '{"list":["1","2"]}', change, schema)).toBe('{"list":["3","2"]}');
+});
+
+test("update() rejects a shorter list of new redacted instances, and does not recommend set()", async () => {
+  const schema = z.array(z.string().transform((text) => new Redacted(text)));
+  await expect(updated("json", '["1","2"]', () => [new Redacted("1")], schema)).rejects.toThrow(
+    /the value is invalid: .*assign its stored form/,
+  );
+});
