@@ -118,6 +118,7 @@ export { peek, peekState } from "./session/peek.ts";
 export { batched, lastConfirmedAt } from "./session/session.ts";
 export { type ClockMemory, elapsedSince, resetClock, swapClockMemory, wallClockMs } from "./time/clock.ts";
 export { durationUnitsMs, parseDurationMs } from "./time/duration.ts";
+export { marginOf, marginWarning } from "./time/session-deadline.ts";
 export { isSimulated, isSimulationRunning, type SimulationScope, setSimulationScope } from "./time/simulation-scope.ts";
 export { clampDelay, followFakeTimers, holdRealTime, nextImmediate, realTimers, timers } from "./time/timers.ts";
 export { replaceDefaultTransport } from "./transport/default-transport.ts";

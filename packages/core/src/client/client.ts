@@ -33,6 +33,7 @@ import { retryPolicy } from "../retry/retry-policy.ts";
 import { ContainerSweeper } from "../session/container-sweeper.ts";
 import { Session } from "../session/session.ts";
 import { notSent, SessionCore } from "../session/session-core.ts";
+import { marginWarning } from "../time/session-deadline.ts";
 import { timers } from "../time/timers.ts";
 import { type Watch, type WatchOptions, watchOptions } from "../watch/watch.ts";
 import { WatchHub } from "../watch/watch-hub.ts";
@@ -98,6 +99,7 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
   #session: Session | undefined;
   #sessionOpenedAt = 0;
   #shortSessions = 0;
+  #marginWarning: string | undefined;
   /** Undefined while the client is connected. */
   #outage: OutageLog | undefined;
   #reopenTimer: NodeJS.Timeout | undefined;
@@ -482,6 +484,14 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
     this.#outage = undefined;
     this.#transition("connected");
     outage?.connected(server);
+    this.#warnOnceOfReducedMargin();
+  }
+
+  #warnOnceOfReducedMargin(): void {
+    if (this.#marginWarning !== undefined) return;
+    const { negotiatedTimeoutMs } = this.session;
+    this.#marginWarning = marginWarning("sessionMarginMs", negotiatedTimeoutMs, this.#options.sessionMarginMs);
+    if (this.#marginWarning !== undefined) this.logger.warn(this.#marginWarning);
   }
 
   #ended(reason: Error, fatal: boolean): void {

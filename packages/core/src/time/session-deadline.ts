@@ -14,6 +14,13 @@ export function marginOf(negotiatedTimeoutMs: number, requestedMs: number = nego
   return Math.min(requestedMs, (negotiatedTimeoutMs * 3) / 4);
 }
 
+/** The warning for a margin that `marginOf()` reduces, or undefined if the margin applies in full. */
+export function marginWarning(option: string, negotiatedTimeoutMs: number, requestedMs = 0): string | undefined {
+  const marginMs = marginOf(negotiatedTimeoutMs, requestedMs);
+  if (marginMs === requestedMs) return undefined;
+  return `${option} is reduced from ${requestedMs} to ${marginMs} ms, three quarters of the granted session timeout of ${negotiatedTimeoutMs} ms; raise the timeout, or the servers' maxSessionTimeout`;
+}
+
 /**
  * The `performance.now()` timestamp after which the server may have expired the session. Includes time that the machine
  * has slept.
