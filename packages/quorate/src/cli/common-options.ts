@@ -70,6 +70,11 @@ export function addConnectionOptions(command: Command, parseDuration: (text: str
         .default(defaultServers),
     )
     .option("--session-timeout <duration>", "session timeout to request, such as 10s", parseDuration)
+    .option(
+      "--session-margin <duration>",
+      "give up leases this long before the session can expire; by default a quarter of the timeout",
+      parseDuration,
+    )
     .option("--connect-timeout <duration>", "give up connecting after this time (default: 15s)", parseDuration)
     .option("--tls", "use TLS; implied by any --tls-* option or QUORATE_TLS=1")
     .addOption(file("--tls-ca <file>", "trusted CA certificates (PEM)", "QUORATE_TLS_CA"))

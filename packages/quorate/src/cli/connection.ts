@@ -1,7 +1,9 @@
 import type { Auth, Client, ConnectOptions, ServerAddress } from "@quorate/core";
+import { marginWarning } from "@quorate/core/internal";
 import { type ConnectContext, enclosingShell } from "./enclosing-shell.ts";
 import { CommandError, ExitStatus, UsageError } from "./exit-status.ts";
 import { type KerberosFlags, kerberosIdentityOf } from "./kerberos-identity.ts";
+import { formatDurationOption } from "./option-values.ts";
 import type { Output } from "./output.ts";
 import type { CommonOptions, Run } from "./run.ts";
 import { renewableTlsOf, type TlsFileOptions } from "./tls-files.ts";
@@ -10,12 +12,20 @@ import { renewableTlsOf, type TlsFileOptions } from "./tls-files.ts";
 export interface ConnectionOptions extends CommonOptions, TlsFileOptions, KerberosFlags {
   readonly connect: string;
   readonly sessionTimeout?: number;
+  readonly sessionMargin?: number;
   readonly connectTimeout?: number;
   readonly authFile?: string;
 }
 
-/** @throws UsageError if a file is unreadable or invalid */
+export const defaultSessionTimeoutMs = 10_000;
+
+/** @throws UsageError if a file is unreadable or invalid, or the margin is too long */
 export async function connectOptionsOf(options: ConnectionOptions): Promise<ConnectOptions> {
+  const { sessionMargin, sessionTimeout = defaultSessionTimeoutMs } = options;
+  if (sessionMargin !== undefined && sessionMargin >= sessionTimeout) {
+    const [timeout, margin] = [sessionTimeout, sessionMargin].map(formatDurationOption);
+    throw new UsageError(`--session-margin must be less than --session-timeout (${timeout}), got ${margin}`);
+  }
   const tls = await renewableTlsOf(options);
   const auth = await identitiesOf(options);
   const kerberos = await kerberosIdentityOf(options);
@@ -24,6 +34,7 @@ export async function connectOptionsOf(options: ConnectionOptions): Promise<Conn
     // The command reports failures itself.
     logger: false,
     ...(options.sessionTimeout === undefined ? {} : { sessionTimeoutMs: options.sessionTimeout }),
+    ...(sessionMargin === undefined ? {} : { sessionMarginMs: sessionMargin }),
     ...(options.connectTimeout === undefined ? {} : { connectTimeoutMs: options.connectTimeout }),
     ...(tls === undefined ? {} : { tls }),
     ...(auth.length === 0 ? {} : { auth }),
@@ -38,7 +49,10 @@ export async function openClient(
 ): Promise<Client> {
   const { connect } = await import("@quorate/core");
   const connecting = connect(options.connect, { ...(await connectOptionsOf(options)), ...extra, signal });
-  return out.progress(`connecting to ${options.connect}`, connecting);
+  const client = await out.progress(`connecting to ${options.connect}`, connecting);
+  const warning = marginWarning("--session-margin", client.session.negotiatedTimeoutMs, options.sessionMargin);
+  if (warning !== undefined) out.warn(warning);
+  return client;
 }
 
 /**

@@ -40,7 +40,7 @@ export function demo(): Command {
 /** @param where the servers to name before writing to them, or undefined for the embedded server */
 async function runDemo(run: Run, options: ConnectionOptions, where?: string): Promise<void> {
   const { runScenario } = await import("./scenario.ts");
-  const connectOptions = { sessionTimeoutMs: workerSessionTimeoutMs, ...(await connectOptionsOf(options)) };
+  const connectOptions = await connectOptionsOf({ sessionTimeout: workerSessionTimeoutMs, ...options });
   const common = { out: run.out, servers: options.connect, connectOptions, signal: run.signal };
   await withClient(
     run,

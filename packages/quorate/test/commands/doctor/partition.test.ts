@@ -1,0 +1,23 @@
+import { expect, test } from "vitest";
+import { partitionFinding } from "../../../src/commands/doctor/check-partition.ts";
+
+const conf = (value: string) => ({ status: "fulfilled", value }) as const;
+const usual = conf("tickTime=2000\ninitLimit=10\nsyncLimit=5\n");
+const forbidden = { status: "rejected", reason: new Error("conf is not allowed") } as const;
+
+test.each([
+  ["up to 11.2 s", [usual], 10_000, undefined],
+  ["do not overlap", [usual], 24_000, 16_000],
+  ["up to 1.0 s", [usual], 24_000, 15_000],
+  ["up to 5.0 s if a server is cut off (timeout 12.0 s, margin 9.0 s", [usual], 12_000, 16_000],
+  ["up to 10.0 s", [usual, conf("tickTime=2000\r\nsyncLimit=10\r\n")], 24_000, 16_000],
+  ["settings of 1 of 2 servers", [forbidden, usual], 24_000, 16_000],
+  ["is unknown: conf is not allowed", [forbidden], 10_000, undefined],
+  ["is unknown: conf does not list them", [conf("server_id=1\n")], 10_000, undefined],
+  ["a standalone server", [conf("tickTime=2000\n")], 10_000, undefined],
+])("partitionFinding() reports %j without a warning", (text, responses, timeoutMs, requestedMarginMs) => {
+  expect(partitionFinding(responses, { timeoutMs, requestedMarginMs })).toMatchObject({
+    verdict: "ok",
+    found: expect.stringContaining(text),
+  });
+});
