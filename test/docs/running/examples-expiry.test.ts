@@ -1,6 +1,7 @@
 import { execFileSync } from "node:child_process";
 import { once } from "node:events";
 import { existsSync } from "node:fs";
+import { ConfigWatcher } from "@quorate/config";
 import { connect } from "@quorate/core";
 import { ServiceRegistry } from "@quorate/registry";
 import { Schedule } from "@quorate/schedule";
@@ -64,6 +65,24 @@ const longRunning: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
       service.kill("SIGTERM");
       expect((await service.result).status).toBe(0);
     }
+  },
+
+  async kubernetes(stage) {
+    await using service = new RunningProcess(process.execPath, ["examples/kubernetes/dist/serve.js"], {
+      env: { QUORATE_CONNECT: stage.server.connectString, PORT: "0" },
+    });
+    await service.waitForOutput("term-started");
+    await stage.expireSessions();
+    await service.waitForOutput(/"lost".*term-started/s);
+    await using config = await ConfigWatcher.open(stage.client, "/config/orders", { default: {} });
+    await config.set({ warehouse: "south" });
+    await using orders = await new ServiceRegistry(stage.client).discover("orders");
+    await eventually(async () => {
+      const { ok } = await fetch(orders.resolve(undefined, { path: "orders/17" }), { method: "POST" });
+      return ok && service.stdout.includes("order 17 from south");
+    });
+    service.kill("SIGTERM");
+    expect(await service.result).toMatchObject({ status: 0, stdout: expect.stringContaining("stopped") });
   },
 
   async "nightly-job"(stage) {
