@@ -73,16 +73,17 @@ spec:
             - { name: JVMFLAGS, value: -Xmx512m }
           resources: { requests: { cpu: 250m, memory: 768Mi } }
           # ruok succeeds without a quorum, so readiness checks the role instead.
+          # After the newline of echo, the server would reset the connection, and nc could miss the response.
           startupProbe:
-            exec: { command: [sh, -c, "echo ruok | nc -w 4 127.0.0.1 2181 | grep -q imok"] }
+            exec: { command: [sh, -c, "printf ruok | nc -w 4 127.0.0.1 2181 | grep -q imok"] }
             periodSeconds: 2
             timeoutSeconds: 5
             failureThreshold: 150
           livenessProbe:
-            exec: { command: [sh, -c, "echo ruok | nc -w 4 127.0.0.1 2181 | grep -q imok"] }
+            exec: { command: [sh, -c, "printf ruok | nc -w 4 127.0.0.1 2181 | grep -q imok"] }
             timeoutSeconds: 5
           readinessProbe:
-            exec: { command: [sh, -c, "echo srvr | nc -w 4 127.0.0.1 2181 | grep -qE 'Mode: (leader|follower)'"] }
+            exec: { command: [sh, -c, "printf srvr | nc -w 4 127.0.0.1 2181 | grep -qE 'Mode: (leader|follower)'"] }
             periodSeconds: 5
             timeoutSeconds: 5
           volumeMounts: [{ name: data, mountPath: /data }, { name: datalog, mountPath: /datalog }]
