@@ -16,6 +16,7 @@ const recommended = [
     syncLimit: 5,
     holders: [
       { sessionTimeoutMs: 30_000, sessionMarginMs: 17_000 },
+      { sessionTimeoutMs: 30_000, sessionMarginMs: 19_000 },
       { sessionTimeoutMs: 40_000, sessionMarginMs: 20_000 },
     ],
   },

@@ -72,7 +72,7 @@ export function addConnectionOptions(command: Command, parseDuration: (text: str
     .option("--session-timeout <duration>", "session timeout to request, such as 10s", parseDuration)
     .option(
       "--session-margin <duration>",
-      "give up leases this long before the session can expire; by default a quarter of the timeout",
+      "give up leases this long before the session can expire; a quarter of the timeout if omitted",
       parseDuration,
     )
     .option("--connect-timeout <duration>", "give up connecting after this time (default: 15s)", parseDuration)
