@@ -18,7 +18,7 @@ export function marginOf(negotiatedTimeoutMs: number, requestedMs: number = nego
 export function marginWarning(option: string, negotiatedTimeoutMs: number, requestedMs = 0): string | undefined {
   const marginMs = marginOf(negotiatedTimeoutMs, requestedMs);
   if (marginMs === requestedMs) return undefined;
-  return `${option} is reduced from ${requestedMs} to ${marginMs} ms, three quarters of the granted session timeout of ${negotiatedTimeoutMs} ms; raise the timeout, or the servers' maxSessionTimeout`;
+  return `${option} is reduced from ${requestedMs} to ${marginMs} ms, three quarters of the granted session timeout of ${negotiatedTimeoutMs} ms; raise the timeout and, if the servers limit it, their maxSessionTimeout`;
 }
 
 /**

@@ -1,5 +1,6 @@
 import { marginOf } from "@quorate/core/internal";
 import { fourLetterWord, type ServerQuery } from "@quorate/inspector/parts";
+import { formatDurationOption } from "../../cli/option-values.ts";
 import { messageOf } from "../../cli/output.ts";
 import { formatDuration } from "../../cli/time.ts";
 import { type Finding, ok } from "./findings.ts";
@@ -39,9 +40,11 @@ export function partitionFinding(
   const overlapMs = Math.round(cutOffMs + timeoutMs / 6 - marginMs);
   const settings = `timeout ${formatDuration(timeoutMs)}, margin ${formatDuration(marginMs)}, settings of ${known.length} of ${responses.length} servers`;
   if (overlapMs <= 0) return ok(check, `holders do not overlap if a server is cut off (${settings})`);
+  const safeTimeoutMs = Math.max(timeoutMs, 2.5 * cutOffMs);
+  const [timeout, margin] = [safeTimeoutMs, cutOffMs + safeTimeoutMs / 6].map(Math.ceil).map(formatDurationOption);
   return {
     ...ok(check, `holders can overlap for up to ${formatDuration(overlapMs)} if a server is cut off (${settings})`),
-    advice: `fence their writes, or use a margin of at least ${formatDuration(cutOffMs)} plus a sixth of the timeout, and at most three quarters of it`,
+    advice: `fence their writes, or use a session timeout of ${timeout} and a margin of ${margin}`,
   };
 }
 

@@ -21,3 +21,8 @@ test.each([
     found: expect.stringContaining(text),
   });
 });
+
+test("partitionFinding() recommends a timeout that has room for the safe margin", () => {
+  const { advice } = partitionFinding([usual], { timeoutMs: 10_000, requestedMarginMs: undefined });
+  expect(advice).toContain("a session timeout of 30s and a margin of 17s");
+});
