@@ -13,7 +13,7 @@ function sourceOf(id: string): string | undefined {
 /** Bundles the sources into one module, which a new worker loads faster than hundreds of files. */
 async function bundledSources(): Promise<Plugin> {
   const dir = resolve(`test-results/mutation/bundle-${process.pid}`);
-  const files = ["protocol", "core", "lock"]
+  const files = ["protocol", "core", "leader", "liveness", "lock"]
     .map((name) => `packages/${name}/src`)
     .flatMap((root) => readdirSync(root, { recursive: true, encoding: "utf8" }).map((file) => resolve(root, file)))
     .filter((file) => file.endsWith(".ts"));
@@ -49,7 +49,7 @@ export default defineConfig({
     include: [
       "packages/core/test/{cache,recipe,session}/**/*.test.ts",
       "packages/core/test/{async/timer-queue,time/session-deadline}.test.ts",
-      "packages/lock/test/run-timeout.test.ts",
+      "packages/{leader,liveness,lock}/test/**/*.test.ts",
     ],
     server: { deps: { external: [/\/bundle-\d+\//] } },
     sequence: { sequencer: LastFailedFirst },
