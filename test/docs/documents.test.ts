@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { dirname, relative, resolve } from "node:path";
 import { ErrorCode } from "@quorate/protocol";
 import { expect, test } from "vitest";
-import { anchors, documents, externalLinks, links } from "./documents.ts";
+import { anchors, countWords, documents, externalLinks, links } from "./documents.ts";
 
 test("every link to a file or heading in the repository resolves", () => {
   const leads = (from: string, file: string, anchor: string): boolean => {
@@ -52,6 +52,14 @@ test("Getting started quotes examples/exclusive-job in full", () => {
   const example = readFileSync("examples/exclusive-job/src/main.ts", "utf8");
   expect(readFileSync("docs/getting-started.md", "utf8")).toContain(example);
 });
+
+test.each(["locks", "leader", "config", "registry", "liveness"])(
+  "the recipe's page %s.md has at most 1,600 words of prose",
+  (name) => {
+    const words = countWords(readFileSync(`docs/recipes/${name}.md`, "utf8"));
+    expect(words, "move rare cases to a page in docs/reference").toBeLessThanOrEqual(1_600);
+  },
+);
 
 test("the manual's index links to every page", () => {
   const index = documents().find(({ path }) => path === "docs/README.md");

@@ -10,7 +10,7 @@ export interface CodeBlock {
   readonly path: string;
   /**
    * The document and the enclosing heading. Further blocks under one heading are numbered:
-   * `docs/recipes/locks.md#fencing 2`.
+   * `docs/recipes/fencing.md#fencing 2`.
    */
   readonly name: string;
   /** The 1-based line number of the first line of code. */
@@ -96,6 +96,15 @@ export function anchors(text: string): string[] {
       .toLowerCase()
       .replace(/[^\p{L}\p{N} _-]/gu, "")
       .replaceAll(" ", "-"),
+  );
+}
+
+/** The number of words outside code blocks and tables. */
+export function countWords(text: string): number {
+  return (
+    withoutCode(text)
+      .replace(/^\|.*$/gm, "")
+      .match(/\S+/g)?.length ?? 0
   );
 }
 

@@ -219,7 +219,7 @@ export const expiries: Readonly<Record<string, Expiry>> = {
     reports(joins("/groups/workers/newcomer"), "newcomer"),
   ),
   "docs/recipes/liveness.md#alive-suspected-dead": reports(joins("/alive/newcomer"), "/alive/newcomer alive"),
-  "docs/recipes/locks.md#revocation": keeps("/locks/invoices/", requests()),
+  "docs/reference/locks.md#revocation": keeps("/locks/invoices/", requests()),
   "docs/recipes/queues.md#queues": {
     ready: (_, running) => running.waitForOutput("migrating 17"),
     continues: async ({ client }, running) => {

@@ -11,7 +11,7 @@ import { startPostgres } from "./postgresql-server.ts";
 import { Stage } from "./stage.ts";
 import { startBlock } from "./start-block.ts";
 
-const name = "docs/recipes/locks.md#fencing-in-postgresql";
+const name = "docs/recipes/fencing.md#fencing-in-postgresql";
 
 test("the PostgreSQL example rejects a frozen holder's write between the next holder's read and write", async () => {
   await using database = await startPostgres();

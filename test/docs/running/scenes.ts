@@ -154,7 +154,7 @@ export const scenes: Readonly<Record<string, Scene>> = {
     shows: /^\{ poolSize: 4, timeoutMs: 500 \}\n\{ poolSize: 8, timeoutMs: 500 \}\n\{ poolSize: 4, timeoutMs: 500 \}\n/,
     isEndless: true,
   },
-  "docs/recipes/config.md#encrypted-values": {
+  "docs/recipes/secrets.md#encrypted-values": {
     env: () => ({ CONFIG_KEY: Buffer.alloc(32, 7).toString("base64") }),
     shows: /^hunter2\n$/,
     meanwhile: async ({ client, directory }, running) => {
@@ -169,7 +169,7 @@ export const scenes: Readonly<Record<string, Scene>> = {
       expect([...stored, file, ...decoded].join()).not.toContain("hunter2");
     },
   },
-  "docs/recipes/config.md#spring-cloud-zookeeper-config": {
+  "docs/reference/config.md#spring-cloud-zookeeper-config": {
     before: async ({ client }) => {
       await client.create("/config/application/db/host", "db.internal", { parents: true });
       await client.create("/config/application/db/port", "5432");
@@ -245,7 +245,7 @@ export const scenes: Readonly<Record<string, Scene>> = {
   "docs/recipes/locks.md#running-a-migration-once": { shows: /^migrated\n$/ },
   "docs/recipes/unique-ids.md#worker-ids": { shows: /^\d+ \d+n\n$/ },
   "docs/recipes/unique-ids.md#unique-ids": { shows: /^1n 2n\n$/ },
-  "docs/recipes/locks.md#revocation": {
+  "docs/reference/locks.md#revocation": {
     meanwhile: async (stage) => {
       await eventually(() => stage.requests > 2);
       await new Mutex(stage.client, "/locks/invoices").revoke();
@@ -317,7 +317,7 @@ export const scenes: Readonly<Record<string, Scene>> = {
     shows: /^2 server false\n$/,
     onEmptyServer: { shows: /^0 server false\n$/ },
   },
-  "docs/recipes/registry.md#requests-to-services-by-name": {
+  "docs/recipes/http.md#calling-services-over-http": {
     before: ordersServices(2),
     shows: /^\{ from: 'the stand-in' \}\n200\n$/,
     onEmptyServer: { failsWith: /NO_INSTANCE/ },

@@ -99,15 +99,18 @@ test.runIf(hasChromium)(
     expect((await search("lease.assertHeld()"))[0]).toBe("interfaces/_quorate_core.Lease.html#assertheld");
     expect((await search("mutex.acquire"))[0]).toBe("classes/_quorate_lock.Mutex.html#acquire");
     expect((await search("LEASE_LOST"))[0]).toBe("manual/reference/errors.html#lease_lost");
-    expect(await search("encryption")).toContain("manual/recipes/config.html#encrypted-values");
+    expect(await search("encryption")).toContain("manual/recipes/secrets.html#encrypted-values");
+    expect((await search("graceful shutdown"))[0]).toBe("manual/operating/service.html#graceful-shutdown");
     const fencing = await search("fencing");
-    expect(fencing[0]).toBe("manual/recipes/locks.html#fencing");
+    expect(fencing[0]).toBe("manual/recipes/fencing.html");
     expect(fencing.slice(0, 10)).toEqual(Array(10).fill(expect.stringMatching(/^manual\//)));
 
+    // A result on the current page loads nothing, but must still close the dialog.
+    await search("running a migration once");
     await page.keyboard.press("ArrowDown");
     await page.keyboard.press("Enter");
     await page.locator("#tsd-search").waitFor({ state: "hidden" });
-    expect(page.url()).toMatch(/locks\.html#fencing$/);
+    expect(page.url()).toMatch(/locks\.html#running-a-migration-once$/);
   },
 );
 

@@ -54,7 +54,8 @@ describe.concurrent("runs as written:", () => {
 
 // The other blocks of these pages have run on an empty server above.
 describe("runs on an empty server:", () => {
-  const mainRecipe = /^(docs\/recipes|packages)\/(locks?|leader|config|registry|liveness)\b/;
+  const mainRecipe =
+    /^(docs\/(recipes|reference)|packages)\/(locks?|fencing|leader|config|secrets|registry|http|liveness)\b/;
   const prepared = blocks.filter(({ name }) => mainRecipe.test(name) && scenes[name]?.before !== undefined);
   test.concurrent.for(prepared)("$name", (block, context) => {
     const scene = scenes[block.name]?.onEmptyServer ?? expect.unreachable("its scene needs onEmptyServer");
