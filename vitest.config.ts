@@ -19,8 +19,17 @@ const cacheForWorkers: Plugin = {
     define(({ environment }) => (environment.name === "__vitest__" ? false : undefined));
   },
 };
+/** A developer waits for these runs. All others keep the long timeouts, because they must pass on slow machines. */
+const shortTimeouts: Plugin = {
+  name: "quorate:short-timeouts",
+  configureVitest({ vitest, project }) {
+    if (project.name === "unit" && (vitest.config.watch || process.env["npm_lifecycle_event"] === "test:unit")) {
+      project.config.setupFiles.push(join(import.meta.dirname, "test/support/short-timeouts.ts"));
+    }
+  },
+};
 const shared = {
-  plugins: [cacheForWorkers],
+  plugins: [cacheForWorkers, shortTimeouts],
   ssr: { resolve: { conditions } },
   // Global setups run in this environment. Without the conditions they would import the last build.
   environments: { __vitest__: { resolve: { conditions } } },
