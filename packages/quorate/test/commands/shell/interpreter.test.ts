@@ -2,6 +2,7 @@ import { type Client, connect } from "@quorate/core";
 import { EmbeddedServer } from "@quorate/testing";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi } from "vitest";
 import { eventually } from "../../../../../test/support/eventually.ts";
+import { skipWithout } from "../../../../../test/support/platform.ts";
 import { commandGroups } from "../../../src/cli/command-table.ts";
 import { Output } from "../../../src/cli/output.ts";
 import { Interpreter } from "../../../src/commands/shell/interpreter.ts";
@@ -84,6 +85,7 @@ test("commands in the shell use its connection and reject --connect", async () =
 });
 
 test("register in the shell removes the instance when its command exits", async () => {
+  skipWithout("POSIX commands");
   await outputOf("register svc --port 1 --id one -- true");
   expect(server.snapshot().znodes.map(({ path }) => path)).not.toContain("/services/svc/one");
 });
