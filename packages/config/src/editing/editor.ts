@@ -184,8 +184,8 @@ function editBlock(editing: Editing, span: Span, wanted: readonly Wanted[], path
     const key = item.kind === "new" ? item.key : item.child.key;
     const sibling = item.kind === "new" ? (previous ?? siblings[0]) : item.child;
     // Sibling map entries are unrelated, so their style is not copied.
-    const isAlike = item.kind === "replaced" || key === undefined;
-    const lines = linesOf(editing, span, { key, value: item.value, sibling, isAlike }, [...path, key ?? i]);
+    const copiesStyle = item.kind === "replaced" || key === undefined;
+    const lines = linesOf(editing, span, { key, value: item.value, sibling, copiesStyle }, [...path, key ?? i]);
     if (item.kind === "replaced") splices.push(replaceChild(editing, item.child, lines));
     else if (sibling === undefined) first.push(lines);
     else splices.push(previous === undefined ? linesBefore(text, sibling, lines) : linesAfter(text, previous, lines));
@@ -211,13 +211,13 @@ interface NewLines {
   readonly key: string | undefined;
   readonly value: unknown;
   readonly sibling: Child | undefined;
-  readonly isAlike: boolean;
+  readonly copiesStyle: boolean;
 }
 
-function linesOf(editing: Editing, parent: Span, { key, value, sibling, isAlike }: NewLines, path: Path): string {
+function linesOf(editing: Editing, parent: Span, { key, value, sibling, copiesStyle }: NewLines, path: Path): string {
   const { text, syntax } = editing;
   const style = {
-    like: sibling && isAlike ? text.slice(sibling.span.start, sibling.span.end) : undefined,
+    like: sibling && copiesStyle ? text.slice(sibling.span.start, sibling.span.end) : undefined,
     sibling: sibling && text.slice(sibling.start, sibling.end),
   };
   const lines = written(editing, value, path, style, (complete) => syntax.lines(key, value, parent, complete));

@@ -61,8 +61,8 @@ const maxComparisons = 100_000;
 export function partnersOf(before: readonly unknown[], after: readonly unknown[]): (number | undefined)[] {
   const partners = Array.from({ length: after.length }, (): number | undefined => undefined);
   pair(
-    { from: 0, to: before.length, afterFrom: 0, afterTo: after.length },
-    [isSame, (a, b) => isSame(a, b, "visible"), isAlike, isRelated],
+    { oldStart: 0, oldEnd: before.length, newStart: 0, newEnd: after.length },
+    [isSame, (a, b) => isSame(a, b, "visible"), isMostlyEqual, isRelated],
     before,
     after,
     partners,
@@ -70,52 +70,56 @@ export function partnersOf(before: readonly unknown[], after: readonly unknown[]
   return partners;
 }
 
-interface Stretch {
-  readonly from: number;
-  readonly to: number;
-  readonly afterFrom: number;
-  readonly afterTo: number;
+/** The indexes that remain to be paired, in the old list and in the new one. The ends are exclusive. */
+interface Ranges {
+  readonly oldStart: number;
+  readonly oldEnd: number;
+  readonly newStart: number;
+  readonly newEnd: number;
 }
 
 type Test = (a: unknown, b: unknown) => boolean;
 
 function pair(
-  { from, to, afterFrom, afterTo }: Stretch,
+  { oldStart, oldEnd, newStart, newEnd }: Ranges,
   [test, ...weaker]: readonly Test[],
   before: readonly unknown[],
   after: readonly unknown[],
   partners: (number | undefined)[],
 ): void {
-  if (from === to || afterFrom === afterTo) return;
+  if (oldStart === oldEnd || newStart === newEnd) return;
   if (test === undefined) {
     // Without any similarity, items are matched by position, and only if their number is unchanged.
-    if (to - from === afterTo - afterFrom) for (let i = from; i < to; i++) partners[afterFrom + i - from] = i;
+    if (oldEnd - oldStart === newEnd - newStart)
+      for (let i = oldStart; i < oldEnd; i++) partners[newStart + i - oldStart] = i;
     return;
   }
-  let [i, j] = [from, afterFrom];
-  const between = (nextI: number, nextJ: number): void => {
-    pair({ from: i, to: nextI, afterFrom: j, afterTo: nextJ }, weaker, before, after, partners);
+  let [i, j] = [oldStart, newStart];
+  const pairGapBefore = (nextI: number, nextJ: number): void => {
+    pair({ oldStart: i, oldEnd: nextI, newStart: j, newEnd: nextJ }, weaker, before, after, partners);
     [i, j] = [nextI + 1, nextJ + 1];
   };
-  for (const [nextI, nextJ] of commonItems({ from, to, afterFrom, afterTo }, (a, b) => test(before[a], after[b]))) {
+  for (const [nextI, nextJ] of commonItems({ oldStart, oldEnd, newStart, newEnd }, (a, b) =>
+    test(before[a], after[b]),
+  )) {
     partners[nextJ] = nextI;
-    between(nextI, nextJ);
+    pairGapBefore(nextI, nextJ);
   }
-  between(to, afterTo);
+  pairGapBefore(oldEnd, newEnd);
 }
 
 /** The longest common subsequence, as pairs of indexes. */
-function commonItems(stretch: Stretch, test: (i: number, j: number) => boolean): [number, number][] {
-  let { from, to, afterFrom, afterTo } = stretch;
+function commonItems(ranges: Ranges, test: (i: number, j: number) => boolean): [number, number][] {
+  let { oldStart, oldEnd, newStart, newEnd } = ranges;
   const head: [number, number][] = [];
   const tail: [number, number][] = [];
-  while (from < to && afterFrom < afterTo && test(from, afterFrom)) head.push([from++, afterFrom++]);
-  while (from < to && afterFrom < afterTo && test(to - 1, afterTo - 1)) tail.push([--to, --afterTo]);
-  const [height, width] = [to - from, afterTo - afterFrom];
+  while (oldStart < oldEnd && newStart < newEnd && test(oldStart, newStart)) head.push([oldStart++, newStart++]);
+  while (oldStart < oldEnd && newStart < newEnd && test(oldEnd - 1, newEnd - 1)) tail.push([--oldEnd, --newEnd]);
+  const [height, width] = [oldEnd - oldStart, newEnd - newStart];
   if (height * width > 0 && height * width <= maxComparisons) {
     const lengths = Array.from({ length: height + 1 }, () => new Uint32Array(width + 1));
     const matches = Array.from({ length: height }, (_, i) =>
-      Array.from({ length: width }, (__, j) => test(from + i, afterFrom + j)),
+      Array.from({ length: width }, (__, j) => test(oldStart + i, newStart + j)),
     );
     const at = (i: number, j: number): number => lengths[i]?.[j] ?? 0;
     for (let i = height - 1; i >= 0; i--) {
@@ -125,7 +129,7 @@ function commonItems(stretch: Stretch, test: (i: number, j: number) => boolean):
       }
     }
     for (let i = 0, j = 0; i < height && j < width; ) {
-      if (matches[i]?.[j] === true) head.push([from + i++, afterFrom + j++]);
+      if (matches[i]?.[j] === true) head.push([oldStart + i++, newStart + j++]);
       else if (at(i + 1, j) >= at(i, j + 1)) i++;
       else j++;
     }
@@ -134,7 +138,7 @@ function commonItems(stretch: Stretch, test: (i: number, j: number) => boolean):
 }
 
 /** Whether `b` is probably an edited `a`: at least half of the entries are equal. */
-function isAlike(a: unknown, b: unknown): boolean {
+function isMostlyEqual(a: unknown, b: unknown): boolean {
   if (!isMap(a) || !isMap(b)) return false;
   const keys = Object.keys(a);
   const same = keys.filter((key) => Object.hasOwn(b, key) && isSame(a[key], b[key]));

@@ -176,28 +176,28 @@ export class HistoryStore {
     const client = this.#client;
     const shouldRetry = (): boolean => peekState(client) === "connected";
     const retrying = { client, action: `read the stat of ${path}`, signal: callOptions.signal, shouldRetry };
-    const now = await retryTransient(() => this.load(callOptions), retrying).catch((cause: unknown) => {
+    const current = await retryTransient(() => this.load(callOptions), retrying).catch((cause: unknown) => {
       // The read's own error would say that nothing was applied.
       const Failure = peekState(client) === "closed" ? ClosedError : ConnectionLossError;
       throw new Failure(`failed to read the stat of ${path} after creating it`, { path, cause, outcome: "unknown" });
     });
-    const own = this.#outcomeOf(id, base, now);
+    const own = this.#outcomeOf(id, base, current);
     return own.kind === "written" ? own.stat : unknownStat;
   }
 
   /** The history identifies each write by its id, for as long as it keeps the version. */
-  #outcomeOf(id: string, before: HistoryBase, now: HistoryBase): WriteOutcome {
-    const own = completed(now).find((record) => record.id === id);
+  #outcomeOf(id: string, before: HistoryBase, current: HistoryBase): WriteOutcome {
+    const own = completed(current).find((record) => record.id === id);
     if (own !== undefined) {
       const { version, mzxid = 0, time = 0 } = own;
       return { kind: "written", stat: { ...unknownStat, version, mzxid: BigInt(mzxid), mtime: BigInt(time) } };
     }
     // If the history was deleted, the record of an applied write was deleted with it.
-    if (before.head !== undefined && now.head?.stat.czxid !== before.head.stat.czxid) return { kind: "unknown" };
-    if (isSameWrite(now.node?.stat, before.node?.stat)) return { kind: "not-applied" };
+    if (before.head !== undefined && current.head?.stat.czxid !== before.head.stat.czxid) return { kind: "unknown" };
+    if (isSameWrite(current.node?.stat, before.node?.stat)) return { kind: "not-applied" };
     // If a record of the same age is still there, an applied write would have its record too. Another writer may keep
     // fewer versions.
-    const [oldest] = now.records;
+    const [oldest] = current.records;
     const isWhole = oldest !== undefined && oldest.entry <= nextEntry(before.records, before.entries)(0);
     return { kind: isWhole ? "overtaken" : "unknown" };
   }

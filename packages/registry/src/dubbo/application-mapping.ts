@@ -145,7 +145,10 @@ class ApplicationMapping {
     });
   }
 
-  /** Returns an input's cache. If there is none yet, it starts to load one and returns undefined. */
+  /**
+   * Records that the view depends on `path`, so that its cache stays open, and returns that cache. The first call starts
+   * to load the cache, and the result is undefined until it has loaded.
+   */
   #use(path: string, open: (path: string, options: CallOptions) => Promise<SharedSource>): SourceCache | undefined {
     this.#used.add(path);
     const known = this.#inputs.get(path);

@@ -58,7 +58,9 @@ export async function runWithTimeout<Held extends Lease, T>(
   const limitMs = session?.negotiatedTimeoutMs ?? localGraceMs;
   const warning = `the callback of lock ${path} did not stop within ${limitMs} ms after runTimeoutMs; releasing the lock`;
   // A nested lease can still be in use after the callback has ended.
-  const onOverdue = (): void => void (ended.aborted || logger.warn(warning));
+  const onOverdue = (): void => {
+    if (!ended.aborted) logger.warn(warning);
+  };
   await waitForStop({ ended: run.idle.signal, limitMs, signal: session?.signal, onOverdue });
   timed.detach();
   run.abandoned.abort(error);
@@ -76,19 +78,26 @@ export function inheritRunTimeout<Held extends Lease>(outer: Lease | undefined, 
   return timeoutsOf(outer).reduceRight<Lease>((lease, { run }) => new TimedLease(lease, run, "nested"), nested) as Held;
 }
 
-/** Returns a view of `lease` that ends with the timeout of `outer`. Unlike a nested lease, it needs no release. */
+/**
+ * Returns a view of `lease` that ends with the timeout of `outer`. A mutex passes it to `onRevoke`, which could otherwise
+ * write after the callback's timeout. Both use the same hold, so this view needs no release of its own.
+ */
 export function viewWithin(outer: Lease, lease: Lease): Lease {
   const [timed] = timeoutsOf(outer);
   return timed === undefined ? lease : new TimedLease(lease, timed.run, { aliasOf: timed.view });
 }
 
-/** Undoes `inheritRunTimeout()` for a lease that its holder releases directly. */
+/**
+ * Undoes `inheritRunTimeout()`. A nested `@WithLock()` call releases the underlying lease and not the view, which would
+ * otherwise count as in use, and keep the lock for the whole grace period.
+ */
 export function detachRunTimeout(lease: Lease): void {
   for (const { view } of timeoutsOf(lease)) view.detach();
 }
 
 /**
- * Calls `acquire`, whose lease inherits the timeouts of `outer`.
+ * Acquires a reentrant lock again inside the callback that holds `outer`. The new lease inherits that callback's
+ * timeouts.
  *
  * @throws LeaseLostError if one of them has passed
  */
@@ -110,19 +119,21 @@ export function untilGraceEnds<T>(lease: Lease, running: Promise<T> | T): Promis
 
 /** Whether a `runTimeoutMs` under which a granted lease is used has passed. Its owner must not enter it again. */
 export function hasTimedOut(lease: Lease): boolean {
-  const view = timedViews.get(lease);
+  const view = viewOfLease.get(lease);
   return view === undefined ? timeoutsOf(lease).some(({ run }) => run.hasExpired()) : hasTimedOut(view);
 }
 
 type Timeouts = readonly { readonly run: TimedRun; readonly view: TimedLease }[];
 
-const timedViews = new WeakMap<Lease, TimedLease>();
-const timeouts = new WeakMap<Lease, Timeouts>();
+/** From a lease to the view that wraps it. A lock knows only the lease that it granted, and asks `hasTimedOut()`. */
+const viewOfLease = new WeakMap<Lease, TimedLease>();
+/** The other direction: from a view to its own timeout and those of the views that it wraps. Nested calls inherit them. */
+const timeoutsOfView = new WeakMap<Lease, Timeouts>();
 const none: Timeouts = [];
 
 /** A lease has one view for each timeout that applies to it. Returns them, starting with the innermost `run()`. */
 function timeoutsOf(lease: Lease | undefined): Timeouts {
-  return (lease && timeouts.get(lease)) ?? none;
+  return (lease && timeoutsOfView.get(lease)) ?? none;
 }
 
 /** The state that the leases of one run share. */
@@ -190,18 +201,23 @@ class TimedLease extends LeaseView {
   readonly #run: TimedRun;
   readonly #cleanups: (() => void)[];
 
-  /** @param role `own` for the callback's lease, `nested` for a further hold; an alias shares the hold of another view */
+  /**
+   * @param role what the view is for:
+   *   - `own`: the lease that the callback of `run()` receives.
+   *   - `nested`: a further hold from a nested call or a downgrade. The grace period waits for its release too.
+   *   - `aliasOf`: a second view of an existing hold, for `onRevoke`. Releasing either view ends that hold.
+   */
   constructor(lease: Lease, run: TimedRun, role: "own" | "nested" | { readonly aliasOf: TimedLease }) {
     super(lease);
     this.#run = run;
-    timeouts.set(this, [{ run, view: this }, ...timeoutsOf(lease)]);
+    timeoutsOfView.set(this, [{ run, view: this }, ...timeoutsOf(lease)]);
     const hold = typeof role === "string" ? this : role.aliasOf;
     this.#cleanups = [this.follow(lease.signal), () => run.removeLease(hold)];
     const unfollow = this.follow(run.timeout.signal);
     // The callback's own signal reports the timeout even after an early release.
     if (role === "nested") this.#cleanups.push(unfollow);
     if (hold === this) {
-      timedViews.set(lease, this);
+      viewOfLease.set(lease, this);
       run.addLease(this);
       this.#cleanups.push(onceAborted(run.abandoned.signal, () => void this[Symbol.asyncDispose]()));
     }
@@ -209,7 +225,7 @@ class TimedLease extends LeaseView {
     for (const key of Object.keys(lease)) if (!(key in this)) Reflect.set(this, key, Reflect.get(lease, key));
     const { downgrade } = lease as { readonly downgrade?: () => Promise<Lease> };
     if (downgrade === undefined) return;
-    Object.assign(this, { downgrade: async () => new TimedLease(await this.guardCommit(downgrade), run, "nested") });
+    Object.assign(this, { downgrade: async () => new TimedLease(await this.#unlessExpired(downgrade), run, "nested") });
   }
 
   override get validUntil(): number {
@@ -227,7 +243,12 @@ class TimedLease extends LeaseView {
   }
 
   protected override guardCommit<T>(commit: () => Promise<T>): Promise<T> {
-    return this.#run.hasExpired() ? Promise.reject(this.#run.lostError()) : commit();
+    return this.#unlessExpired(commit);
+  }
+
+  /** The znode still exists during the grace period, so the servers would accept a commit or a downgrade. */
+  #unlessExpired<T>(write: () => Promise<T>): Promise<T> {
+    return this.#run.hasExpired() ? Promise.reject(this.#run.lostError()) : write();
   }
 
   protected override beforeRelease(): void {
