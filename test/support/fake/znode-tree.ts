@@ -1,4 +1,4 @@
-import { OpCode, type Operation, type Stat } from "@quorate/protocol";
+import { OpCode, type Operation, Permission, type Stat } from "@quorate/protocol";
 import { systemRandom } from "../../../packages/core/src/runtime/random.ts";
 import { openAcl } from "../../../packages/testing/src/embedded/acl/access-control.ts";
 import { commands } from "../../../packages/testing/src/embedded/requests/commands.ts";
@@ -11,6 +11,7 @@ import type { Watcher } from "../../../packages/testing/src/embedded/watches/wat
 export type Listener = (...event: Parameters<Watcher["notify"]>) => void;
 
 const noListener: Listener = () => {};
+const unreadableAcl = openAcl.map(({ id, perms }) => ({ id, perms: perms & ~Permission.read }));
 
 /**
  * The embedded server's znodes and watches, without its connections, timers and session expiry, which the test
@@ -64,6 +65,11 @@ export class ZnodeTree {
     return this.apply({ op: "create2", ...request }, owner) as { path: string; stat: Stat };
   }
 
+  /** Creates a znode that no client has permission to read. */
+  createUnreadable(path: string): void {
+    this.apply({ op: "create2", path, flags: 0, data: null, acl: unreadableAcl });
+  }
+
   set(path: string, data: string, version = -1): Stat {
     return (this.apply({ op: "setData", path, data: Buffer.from(data), version }) as { stat: Stat }).stat;
   }
@@ -107,7 +113,10 @@ export class ZnodeTree {
   #watcherOf(listener: Listener, sessionId: bigint): Watcher {
     const known = this.#watchers.get(listener);
     if (known !== undefined) return known;
-    const watcher: Watcher = { sessionId, notify: listener };
+    const notify: Listener = (type, path, acl = []) => {
+      if (this.#state.access.permits(acl, Permission.read, [])) listener(type, path);
+    };
+    const watcher: Watcher = { sessionId, notify };
     this.#watchers.set(listener, watcher);
     return watcher;
   }
