@@ -72,7 +72,7 @@ async function contend(
   });
   if (lease === undefined || priority === undefined) return lease;
   try {
-    // Other candidates may have joined during the wait.
+    // If this candidate had to wait, a candidate with a higher priority may have joined since the last listing.
     yields ??= mustYield(await retryInSession(session, () => session.children(queue.directory), signal));
     if (!yields) return lease;
   } catch (error) {

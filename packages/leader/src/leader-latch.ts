@@ -170,8 +170,8 @@ export class LeaderLatch {
     const { signal, timeoutMs } = options;
     const details = { op: "run", path: this.path };
     return drainOf(this.#client).run(this.#subject, signal, async (stop) => {
-      const led = await this.#lead(callback, stop, timeoutMs);
-      if (led !== undefined) return led.result;
+      const completed = await this.#lead(callback, stop, timeoutMs);
+      if (completed !== undefined) return completed.result;
       if (signal?.aborted === true) {
         throw new AbortedError(`run ${this.path}: aborted by the caller's signal`, {
           ...details,
@@ -289,10 +289,10 @@ export class LeaderLatch {
   }
 
   async *#oneTerm(term: LatchTerm, stop: AbortSignal, abandon: () => void): AsyncGenerator<LatchTerm, void, undefined> {
-    const ended = new AbortController();
+    const callbackEnded = new AbortController();
     const handOver = async (): Promise<void> => {
       term.requestStop(stop.reason);
-      const handover = { ended: ended.signal, drainTimeoutMs: this.#drainTimeoutMs, subject: this.#subject };
+      const handover = { ended: callbackEnded.signal, drainTimeoutMs: this.#drainTimeoutMs, subject: this.#subject };
       if (await waitForCallback({ ...handover, logger: this.#client.logger, ref: false })) return;
       await term[Symbol.asyncDispose]();
       abandon();
@@ -304,8 +304,8 @@ export class LeaderLatch {
       await term.ended;
     } finally {
       removeListener();
-      ended.abort();
-      // A lost term may still have its znode.
+      callbackEnded.abort();
+      // A term that was lost during a disconnect may still have its znode, which would block all other candidates.
       await term[Symbol.asyncDispose]();
     }
   }

@@ -114,33 +114,34 @@ export async function* observeLeader(
   signal: AbortSignal,
 ): AsyncGenerator<Leader | undefined, void, undefined> {
   await using proclamation = await client.cache(queue.directory, { mode: "node", signal });
-  // Two caches are needed: only a children cache follows unreadable contenders without waiting for a poll.
+  // One tree cache could hold both the directory and its contenders, but it would notice the changes of an unreadable
+  // contender only at the next poll. A children cache does not wait for the poll.
   const options = { mode: "children", unreadable: true, signal, [probesWhenSettling]: true } as const;
   await using contenders = await client.cache(queue.directory, options);
   let first: CachedNode | undefined;
   const findLeader = (): Leader | undefined => {
-    first = firstIn(contenders, queue);
+    first = firstContender(contenders, queue);
     return leaderOf(first, proclamation);
   };
   const leader = new LatestValue(findLeader());
-  const follow = async (cache: ChildrenCache | NodeCache): Promise<void> => {
+  const watch = async (cache: ChildrenCache | NodeCache): Promise<void> => {
     for await (const change of cache.changes({ signal })) {
       if (cache === contenders && staysFirst(first, change, contenders, queue)) continue;
-      if (isSame(findLeader(), leader.value)) continue;
+      if (isSameLeader(findLeader(), leader.value)) continue;
       // Another contender may precede the apparent leader: one that the cache has not read yet after a new session, or
       // an unreadable one, which joins without an event.
       await contenders.settled();
-      const now = findLeader();
-      if (!isSame(now, leader.value)) leader.set(now);
+      const settledLeader = findLeader();
+      if (!isSameLeader(settledLeader, leader.value)) leader.set(settledLeader);
     }
   };
-  const following = Promise.all([follow(contenders), follow(proclamation)]).finally(() => leader.end());
-  following.catch(() => {});
+  const watching = Promise.all([watch(contenders), watch(proclamation)]).finally(() => leader.end());
+  watching.catch(() => {});
   yield* leader.follow(signal);
-  await following;
+  await watching;
 }
 
-function firstIn(contenders: ChildrenCache, { directory, marker }: WaitQueue): CachedNode | undefined {
+function firstContender(contenders: ChildrenCache, { directory, marker }: WaitQueue): CachedNode | undefined {
   const [first] = sortContenders(contenders.children(directory), marker);
   return first && contenders.get(joinPath(directory, first.name));
 }
@@ -154,7 +155,8 @@ function staysFirst(
 ): boolean {
   if (first === undefined || contenders.get(first.path) !== first) return false;
   const [earlier] = sortContenders([nodeName(first.path), nodeName(change.path)], marker);
-  // The order of negative sequence numbers depends on the other contenders.
+  // After the server's counter overflows, sequence numbers are negative. Their order then depends on the other
+  // contenders, so a comparison of two names is not enough.
   return earlier?.name === nodeName(first.path) && earlier.sequence >= 0;
 }
 
@@ -164,7 +166,7 @@ function leaderOf(node: CachedNode | undefined, proclamation: NodeCache): Leader
   return { ...identity, data: decodeProclamation(proclamation.get()?.data ?? null, identity.fencingToken) };
 }
 
-function isSame(a: Leader | undefined, b: Leader | undefined): boolean {
+function isSameLeader(a: Leader | undefined, b: Leader | undefined): boolean {
   if (a === undefined || b === undefined) return a === b;
   return a.fencingToken === b.fencingToken && a.id === b.id && isSameBytes(a.data, b.data);
 }

@@ -26,15 +26,15 @@ export class LatchTerm extends LeaseView implements Term {
   readonly #lease: NodeLease;
   readonly #directory: string;
   readonly #loss = new LeaseLoss();
-  #end: () => void = () => {};
-  #resigned: LeaseLostError | undefined;
+  #resolveEnded: () => void = () => {};
+  #resignedError: LeaseLostError | undefined;
 
   constructor(lease: NodeLease, directory: string) {
     super(lease);
     this.#lease = lease;
     this.#directory = directory;
     this.ended = new Promise((resolve) => {
-      this.#end = resolve;
+      this.#resolveEnded = resolve;
     });
     lease.onceLost((error) => this.#abort(error));
   }
@@ -55,7 +55,7 @@ export class LatchTerm extends LeaseView implements Term {
   }
 
   override assertHeld(): void {
-    if (this.#resigned !== undefined) throw this.#resigned;
+    if (this.#resignedError !== undefined) throw this.#resignedError;
     super.assertHeld();
   }
 
@@ -67,8 +67,8 @@ export class LatchTerm extends LeaseView implements Term {
 
   resign(): Promise<void> {
     if (this.#loss.error === undefined) {
-      this.#resigned = this.#releasedError("is no longer held: it was resigned");
-      this.#abort(this.#resigned);
+      this.#resignedError = this.#releasedError("is no longer held: it was resigned");
+      this.#abort(this.#resignedError);
     }
     return this.release();
   }
@@ -79,7 +79,7 @@ export class LatchTerm extends LeaseView implements Term {
   }
 
   protected override beforeRelease(): void {
-    this.#end();
+    this.#resolveEnded();
   }
 
   #heldError(): LeaseLostError | undefined {
@@ -97,7 +97,7 @@ export class LatchTerm extends LeaseView implements Term {
   }
 
   #abort(reason: LeaseLostError): void {
-    this.#loss.record(reason, this.#end);
+    this.#loss.record(reason, this.#resolveEnded);
   }
 }
 

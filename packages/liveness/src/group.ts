@@ -135,15 +135,15 @@ export function memberOf({ path, data, stat, unreadable }: CachedNode): Member {
 export function bySeniority(a: Member, b: Member): number {
   const [one, other] = [a.stat.czxid, b.stat.czxid];
   if (one === other) return a.id < b.id ? -1 : 1;
-  return other === unknown || (one !== unknown && one < other) ? -1 : 1;
+  return other === unknownZxid || (one !== unknownZxid && one < other) ? -1 : 1;
 }
 
 /** Whether both describe the same znode. An unknown `czxid` matches any. */
 function isSameMember(a: Member, b: Member): boolean {
-  return a.stat.czxid === b.stat.czxid || a.stat.czxid === unknown || b.stat.czxid === unknown;
+  return a.stat.czxid === b.stat.czxid || a.stat.czxid === unknownZxid || b.stat.czxid === unknownZxid;
 }
 
-const unknown = -1n;
+const unknownZxid = -1n;
 
 /** Translates a change of the group's znodes into membership events. */
 export function eventsOf(change: CacheChange): GroupEvent[] {
@@ -157,6 +157,6 @@ export function eventsOf(change: CacheChange): GroupEvent[] {
       { type: "joined", member },
     ];
   }
-  // A refresh of a TTL node writes the same data again.
+  // A member with a TTL znode stays alive by writing the same data again, which is not an update of the member.
   return isSameBytes(before.data, member.data) ? [] : [{ type: "updated", member, before }];
 }

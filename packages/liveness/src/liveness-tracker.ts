@@ -53,11 +53,11 @@ export class LivenessTracker {
   /** @param stat undefined if the client has no read permission */
   seen(path: string, stat: Stat | undefined, now: number): void {
     const node = this.#nodes.get(path);
-    const isAnother = stat !== undefined && node?.stat !== undefined && stat.czxid !== node.stat.czxid;
-    const same = isAnother || node?.deadAt !== undefined ? undefined : node;
+    const isRecreated = stat !== undefined && node?.stat !== undefined && stat.czxid !== node.stat.czxid;
+    const sameZnode = isRecreated || node?.deadAt !== undefined ? undefined : node;
     this.#nodes.set(path, {
-      stat: stat ?? same?.stat,
-      since: same?.since ?? now,
+      stat: stat ?? sameZnode?.stat,
+      since: sameZnode?.since ?? now,
       deadAt: undefined,
       reported: node?.reported,
     });

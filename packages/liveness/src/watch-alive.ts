@@ -64,12 +64,16 @@ export function watchAlive(
   return stoppable(signal, (inner) => watch(client, path, { mode, graceMs, signal: inner }));
 }
 
-type Scope = Omit<WatchAliveOptions, "signal"> & { readonly signal: AbortSignal };
+interface ResolvedOptions {
+  readonly mode: "node" | "children";
+  readonly graceMs: number;
+  readonly signal: AbortSignal;
+}
 
 async function* watch(
   client: Client,
   path: string,
-  { mode = "node", graceMs = 0, signal }: Scope,
+  { mode, graceMs, signal }: ResolvedOptions,
 ): AsyncGenerator<Liveness, void, undefined> {
   const wakeup = new Notifier();
   const options = { mode, data: false, unreadable: true, signal, [onStaleChange]: () => wakeup.notify() };
@@ -77,22 +81,24 @@ async function* watch(
   // An unreadable znode can only be watched through its parent, so fail now if the parent cannot be listed.
   if (mode === "node" && cache.unreadable.length > 0) await client.children(parentPath(path), { signal });
   const tracker = new LivenessTracker(graceMs);
-  for (const [seen, node] of cache.entries()) tracker.seen(seen, statOf(node), timers.performance.now());
+  for (const [nodePath, node] of cache.entries()) tracker.seen(nodePath, statOf(node), timers.performance.now());
   if (mode === "node" && cache.size === 0) tracker.gone(path, timers.performance.now(), !client.readOnly);
 
-  const take = (change: CacheChange): void => record(change, tracker, !client.readOnly);
-  const changes = new BackgroundReader(cache.changes({ signal }), take, wakeup);
-  while (!changes.isOver) {
-    // Record the changes that the cache has just caught up with, before any status counts as certain again.
+  const onChange = (change: CacheChange): void => record(change, tracker, !client.readOnly);
+  const changes = new BackgroundReader(cache.changes({ signal }), onChange, wakeup);
+  while (!changes.hasEnded) {
+    // After a reconnect, the cache is current before the tracker has received all of its changes. Wait for them, or a
+    // process that died during the disconnect would be reported as alive.
     const isRecovering = !tracker.isCertain && !cache.stale;
     if (isRecovering) await new Promise<void>((resolve) => timers.setImmediate(resolve));
-    if (changes.isOver || peekState(client) === "closed") break;
+    if (changes.hasEnded || peekState(client) === "closed") break;
     const now = timers.performance.now();
     tracker.setCertain(!cache.stale, now);
     const liveness = tracker.next(now);
     if (liveness === undefined) {
       await waitForNotification(wakeup, (tracker.nextDeathAt ?? Number.POSITIVE_INFINITY) - now);
     } else {
+      // Children often have unique names, so the tracker would grow forever if it kept the dead ones.
       if (mode === "children" && liveness.status === "dead") tracker.forget(liveness.path);
       yield liveness;
     }
@@ -111,18 +117,18 @@ function statOf({ stat }: CachedNode): Stat | undefined {
 
 /** Consumes an async iterable, and notifies after each item and at the end. */
 class BackgroundReader<T> {
-  isOver = false;
+  hasEnded = false;
   readonly end: Promise<void>;
 
-  constructor(items: AsyncIterable<T>, take: (item: T) => void, wakeup: Notifier) {
+  constructor(items: AsyncIterable<T>, onItem: (item: T) => void, wakeup: Notifier) {
     const read = async (): Promise<void> => {
       for await (const item of items) {
-        take(item);
+        onItem(item);
         wakeup.notify();
       }
     };
     this.end = read().finally(() => {
-      this.isOver = true;
+      this.hasEnded = true;
       wakeup.notify();
     });
     this.end.catch(() => {});
