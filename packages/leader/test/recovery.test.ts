@@ -236,7 +236,12 @@ describe("proclaim()", () => {
   });
 
   it("rejects with LeaseLostError and sends nothing if the latch is not the leader", async () => {
-    expect(await rejection(latch.proclaim("x"))).toMatchObject({ code: "LEASE_LOST" });
+    expect(await rejection(latch.proclaim("x"))).toMatchObject({
+      code: "LEASE_LOST",
+      reason: "released",
+      op: "proclaim",
+      message: "leadership /l is not held by this latch",
+    });
     const term = await won(latch.terms());
     const resigning = latch.resign();
     await driver.session.serve();

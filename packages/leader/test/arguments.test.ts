@@ -1,0 +1,30 @@
+import { hostname } from "node:os";
+import { expect, it } from "vitest";
+import { clientForEach } from "../../core/test/support/client-for-each.ts";
+import { LeaderLatch } from "../src/index.ts";
+
+const opened = clientForEach();
+const latch = (options?: object): LeaderLatch => new LeaderLatch(opened.client, "/l", options);
+const typo: object = { typo: 1 };
+
+it("a latch's id defaults to the host name and the process id", () => {
+  expect(latch().id).toBe(`${hostname()}:${process.pid}`);
+});
+
+it.each<[string, string, () => unknown]>([
+  ["new LeaderLatch", "client must be", () => new LeaderLatch("zk" as never, "/l")],
+  ["new LeaderLatch", 'has no option "typo"', () => latch(typo)],
+  ["latch", "path must start with /", () => new LeaderLatch(opened.client, "l")],
+  ["latch", "id must be a string, got 5", () => latch({ id: 5 })],
+  ["latch", "onSuspended must be", () => latch({ onSuspended: "ignore" })],
+  ["latch", "priority must be an integer, got 1.5", () => latch({ priority: 1.5 })],
+  ["latch", "drainTimeoutMs must be", () => latch({ drainTimeoutMs: -1 })],
+  ["terms", 'has no option "typo"', () => latch().terms(typo)],
+  ["run", 'has no option "typo"', () => latch().run(() => {}, typo)],
+  ["leader", 'has no option "typo"', () => latch().leader(typo)],
+  ["participants", 'has no option "typo"', () => latch().participants(typo)],
+  ["observe", 'has no option "typo"', () => latch().observe(typo)],
+])("%s fails with InvalidArgumentError: %s", async (op, message, call) => {
+  const error = { code: "INVALID_ARGUMENT", op, message: expect.stringContaining(message) };
+  await expect(async () => call()).rejects.toMatchObject(error);
+});
