@@ -73,7 +73,8 @@ export class Mutex extends Lock<AcquireOptions> {
   ): Promise<T> {
     const onRevoke = options?.runTimeoutMs === undefined ? undefined : options.onRevoke;
     if (typeof onRevoke !== "function") return this.#runAsOwner(callback, options);
-    // The lease of `onRevoke` has the same timeout, which starts with the callback.
+    // `onRevoke` receives the lease too, and must not use it after `runTimeoutMs` either. That timeout starts with the
+    // callback, so an earlier revocation request waits until then.
     let onStart: (lease: Lease) => void;
     const started = new Promise<Lease>((resolve) => {
       onStart = resolve;

@@ -25,7 +25,10 @@ interface Context {
 
 const contexts = new AsyncLocalStorage<Context>();
 
-/** Without this delay, a retry loop would block the event loop, and with it the task that must release the lost lease. */
+/**
+ * If an owner has lost the lock, its next acquisition rejects without any I/O. Without this delay, a caller that retries
+ * in a loop would block the event loop, and with it the task that must release the lost lease.
+ */
 const rejectionDelayMs = 10;
 
 /** Determines the current owner for one lock. */
@@ -64,9 +67,9 @@ export class OwnerScope {
   async run<Held extends Lease, T>(owner: unknown, lease: Held, callback: (lease: Held) => Promise<T> | T): Promise<T> {
     const outer = contexts.getStore();
     const run: Run = { scope: this, owner, lease, isActive: true };
-    const others = outer?.runs.filter(({ isActive }) => isActive) ?? [];
+    const activeRuns = outer?.runs.filter(({ isActive }) => isActive) ?? [];
     try {
-      const result = contexts.run({ owner: outer?.owner, runs: [...others, run] }, callback, lease);
+      const result = contexts.run({ owner: outer?.owner, runs: [...activeRuns, run] }, callback, lease);
       return isPromise(result) ? await result : result;
     } finally {
       run.isActive = false;
@@ -74,7 +77,7 @@ export class OwnerScope {
   }
 }
 
-/** A callback may release or downgrade its lease, and then acquire the lock again. */
+/** Throws if the lease was lost. A release is not a loss: a callback may release or downgrade, and then acquire again. */
 function assertNotLost(lease: Lease | undefined): void {
   try {
     lease?.assertHeld();

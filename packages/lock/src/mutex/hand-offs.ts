@@ -103,7 +103,7 @@ class HandOffs {
     } finally {
       if (lease === undefined) this.#requeue();
     }
-    return lease && this.#leaseForTask(this.#held(session, lease), onRevoke);
+    return lease && this.#leaseForTask(this.#trackHeldZnode(session, lease), onRevoke);
   }
 
   #enqueue(): void {
@@ -130,10 +130,10 @@ class HandOffs {
           reserved = reserveTokens(session, this.#queue, count);
         };
         const lease = await this.#attempt(session, { signal, waits: true, onListing });
-        return lease && this.#held(session, lease, reserved);
+        return lease && this.#trackHeldZnode(session, lease, reserved);
       });
     } catch (error) {
-      // After an abort, any waiting task arrived later, so the error does not apply to it.
+      // The wait is aborted when the last task gives up. A task that is waiting now arrived later, and must not fail.
       const failed = signal.aborted ? [] : [...this.#waiting];
       for (const task of failed) {
         this.#waiting.delete(task);
@@ -144,10 +144,10 @@ class HandOffs {
     await this.#handOff(held);
   }
 
-  #held(session: Session, lease: NodeLease, reserved?: Promise<void>): HeldZnode {
+  #trackHeldZnode(session: Session, lease: NodeLease, reserved?: Promise<void>): HeldZnode {
     const tokens = new TokenRange(session, this.#queue, lease, reserved);
     const held: HeldZnode = { session, lease, tokens, holdsLeft: this.#limit, isEnded: false };
-    // If the znode is lost, the waiting tasks must not depend on the holder's release.
+    // If the znode is lost, enqueue a new one immediately: the task that holds the lost lease may never release it.
     onAbort(lease.signal, () => this.#end(held));
     return held;
   }
@@ -177,12 +177,12 @@ class HandOffs {
       this.#end(held);
       return true;
     });
-    const revoked = (): unknown => {
+    const onRequest = (): unknown => {
       held.holdsLeft = 0;
       return onRevoke?.(lease);
     };
     const watched = { path: held.lease.path, signal: lease.signal };
-    const stopWatching = onRevoke && watchRevocation(this.#client, held.session, watched, revoked);
+    const stopWatching = onRevoke && watchRevocation(this.#client, held.session, watched, onRequest);
     return lease;
   }
 

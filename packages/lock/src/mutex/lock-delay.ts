@@ -97,11 +97,12 @@ class HoldMarker {
     try {
       await retryInSession(this.#session, () => this.#session.transaction().delete(path).delete(this.#path).commit());
     } catch (error) {
-      // The holder's znode is gone. Either an earlier try of this transaction deleted it, or the lock was lost and the
-      // marker must stay to record that.
+      // If the session has ended, the holder's znode ends with it. Either an earlier try of this transaction deleted the
+      // marker, or the lock was lost and the marker must stay to record that.
       if (this.#session.signal.aborted || error instanceof SessionExpiredError) return;
       if (!(error instanceof NoNodeError)) throw error;
-      // Also if the znode is gone: the session learns that only from a plain delete, and needs it after a restore.
+      // The marker or the holder's znode is missing. Delete the znode in both cases: a failed transaction does not make
+      // the session record it as deleted, and the session needs that record if a restore brings the znode back.
       await deleteOwnNode(this.#session, path);
     }
   }

@@ -38,7 +38,8 @@ export interface MutexOptions extends ExclusiveLockOptions {
    * Reentrancy applies per `Mutex` object. Default: false, so a second `acquire()` waits until the first is released.
    *
    * Each acquisition returns its own lease, and the last release frees the lock. The `owner` option of `run()` also
-   * applies to this mutex in the callback. The callback owns no other lock.
+   * applies to this mutex in the callback. If the callback acquires another lock, that call does not inherit the owner;
+   * use `runAsOwner()` to give several locks the same owner.
    */
   readonly reentrant?: boolean | undefined;
   /**

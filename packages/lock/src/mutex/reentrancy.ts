@@ -45,11 +45,11 @@ export class ReentrantHolds {
       if (this.#acquiring.get(owner) === true && !waits) return undefined;
       await this.#waitForAcquisition(owner, signal);
     }
-    const entered = this.#holds.get(owner);
-    if (entered?.isOwned === true) {
+    const existing = this.#holds.get(owner);
+    if (existing?.isOwned === true) {
       this.#wake(owner, "all");
-      entered.lease.assertHeld();
-      return entered.enter();
+      existing.lease.assertHeld();
+      return existing.enter();
     }
     this.#acquiring.set(owner, waits);
     let wakesAll = !waits;

@@ -78,11 +78,12 @@ async function requestRelease(
   { path, fencingToken }: Pick<LockContender, "path" | "fencingToken">,
   options: CallOptions,
 ): Promise<boolean> {
-  const read = (at: string): Promise<Znode | "unreadable" | undefined> =>
-    ignoreNoNode(catchNoAuth(client.get(at, options)));
+  const read = (znodePath: string): Promise<Znode | "unreadable" | undefined> =>
+    ignoreNoNode(catchNoAuth(client.get(znodePath, options)));
   const directory = parentPath(path);
   for (;;) {
-    // The lock is read first, so its version protects the copy of any later holder.
+    // The holder may release the lock after these reads, and another revoker may then copy the next holder's data.
+    // Reading the lock's znode first ensures that its version predates that copy, so the write below cannot replace it.
     const [lock, holder] = await Promise.all([read(directory), read(path)]);
     if (lock === undefined || holder === undefined) return false;
     // Sequence numbers restart when the directory is recreated.

@@ -65,15 +65,16 @@ export class TokenRange {
     const seen = seenZxid(this.#session) ?? this.#end;
     const names = await retryInSession(this.#session, () => this.#session.children(directory));
     const contenders = sortContenders(names, marker, ...others);
-    const own = contenders.findIndex(({ name }) => name === this.#name);
-    if (own === -1) return this.#end;
-    const next = contenders[own + 1];
+    const ownIndex = contenders.findIndex(({ name }) => name === this.#name);
+    if (ownIndex === -1) return this.#end;
+    const next = contenders[ownIndex + 1];
     if (next === undefined) return seen;
     const statOf = (name: string): Promise<Stat | undefined> =>
       retryInSession(this.#session, () => this.#session.exists(joinPath(directory, name)));
     const stat = await statOf(next.name);
     if (stat === undefined) return this.#end;
-    // An unprotected name can recur in a recreated directory, with a czxid above the tokens of the holders there.
+    // The directory may have been recreated since the listing. A name without a UUID can then belong to a new znode,
+    // whose czxid is above the tokens of other holders. If our own znode still exists, that has not happened.
     const isSameDirectory = next.name.startsWith("_c_") || (await statOf(this.#name)) !== undefined;
     return isSameDirectory ? stat.czxid - 1n : this.#end;
   }
