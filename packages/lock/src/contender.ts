@@ -133,7 +133,7 @@ function parseIdentity(data: Uint8Array | null): Pick<LockContender, "id" | "hos
     const parsed = JSON.parse(text) as { readonly id?: unknown; readonly host?: unknown } | null;
     if (typeof parsed?.id === "string" && typeof parsed.host === "string") return { id: parsed.id, host: parsed.host };
   } catch {
-    // Plain text.
+    // Curator and kazoo write plain text instead of JSON.
   }
   const isAddress = /^(\d{1,3}\.){3}\d{1,3}$|^[\da-f]*:[\da-f:.]*(%\w+)?$/i.test(text);
   return isAddress ? { id: undefined, host: text } : { id: text, host: undefined };

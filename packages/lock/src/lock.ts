@@ -80,7 +80,7 @@ export abstract class Lock<Options extends CallOptions = CallOptions, Held exten
     this.resource = { kind, path };
     this.#optionNames = optionNames;
     this.#subject = `${kind} ${path}`;
-    // A multi-lock has the same kind, but no owners.
+    // A timeout's message suggests `reentrant`, which only Mutex has. MultiLock is also a "lock", but has no `owner`.
     const isMutex = kind === "lock" && "owner" in optionNames.names;
     this.#isNonReentrantMutex = isMutex && Reflect.get(options, "reentrant") !== true;
   }
@@ -137,7 +137,8 @@ export abstract class Lock<Options extends CallOptions = CallOptions, Held exten
         runTimeoutMs === undefined
           ? callback(lease)
           : runWithTimeout(lease, callback, { runTimeoutMs, path, client, logger: client.logger, onTimeout: reject });
-      // A copy of a class instance would lose its getters, and `acquire()` ignores its other fields.
+      // `acquire()` rejects `runTimeoutMs` in a plain object, but ignores it in a class instance. An instance is passed
+      // unchanged, because a copy would lose its getters.
       const waitOptions = isPlainObject(options) ? { ...options, runTimeoutMs: undefined } : options;
       this.#run(timed, waitOptions).then(resolve, reject);
     });

@@ -89,7 +89,7 @@ export class MultiLock extends Lock<CallOptions, MultiLease> {
     assertContendersFit(session, this.#queues);
     const held: NodeLease[] = [];
     const controller = new AbortController();
-    const offs = [linkSignals(controller, signal)];
+    const unlinks = [linkSignals(controller, signal)];
     const isLost = (): boolean => controller.signal.aborted && held.some((lease) => lease.signal.aborted);
     try {
       signal?.throwIfAborted();
@@ -97,7 +97,7 @@ export class MultiLock extends Lock<CallOptions, MultiLease> {
         const lease = isLost() ? undefined : await attempt(session, { signal: controller.signal, waits });
         if (lease === undefined) return await releaseAll(held);
         held.push(lease);
-        offs.push(linkSignals(controller, lease.signal));
+        unlinks.push(linkSignals(controller, lease.signal));
       }
       if (isLost()) return await releaseAll(held);
     } catch (error) {
@@ -106,7 +106,7 @@ export class MultiLock extends Lock<CallOptions, MultiLease> {
       if (isEvicted) return undefined;
       throw error;
     } finally {
-      for (const off of offs) off();
+      for (const unlink of unlinks) unlink();
     }
     const fencingTokens = new Map(held.map(({ fencingToken }, index) => [this.paths[index] as string, fencingToken]));
     return Object.assign(new CompositeLease(session, held), { fencingTokens });

@@ -94,8 +94,8 @@ export class ReadWriteLock {
 function holderCount(contenders: readonly ReadWriteContender[]): number {
   const firstWriter = contenders.findIndex(({ mode }) => mode === "write");
   if (firstWriter !== 0) return firstWriter === -1 ? contenders.length : firstWriter;
-  const others = contenders.slice(1).findIndex(({ path }) => !hasSameSequence(path, contenders[0]?.path ?? ""));
-  return others === -1 ? contenders.length : others + 1;
+  const nestedCount = contenders.slice(1).findIndex(({ path }) => !hasSameSequence(path, contenders[0]?.path ?? ""));
+  return nestedCount === -1 ? contenders.length : nestedCount + 1;
 }
 
 function hasSameSequence(other: string, writer: string): boolean {
@@ -308,7 +308,10 @@ export class OwnedHolds {
     return this.#holds.get(owner)?.find(({ lease, session }) => !session.signal.aborted && !hasTimedOut(lease));
   }
 
-  /** Keeps the hold until it is removed, or lost together with its znode. */
+  /**
+   * Records a hold until it is released or lost. A lost hold whose znode still exists stays recorded, so that the
+   * owner's next acquisition fails instead of waiting for that znode.
+   */
   add(owner: unknown, hold: SessionHold): void {
     if (owner === undefined) return;
     const holds = this.#holds.get(owner) ?? new LinkedQueue();
@@ -362,7 +365,8 @@ async function createNestedHold(own: SessionHold, options: NestedHoldOptions): P
   });
   const remove = (): Promise<void> => deleteOwnNode(session, path).then(unshare);
   try {
-    // This read follows the create, so it proves that the other hold still existed at that point.
+    // If the other hold's znode was deleted before the create, a waiter may have the lock by now. This read follows the
+    // create, so it detects that case.
     if (!(await znodeExists(session, lease.path))) throw lease.fence.gone();
     await checkSequence(session, { path, sequence: Number(path.slice(path.lastIndexOf(prefix) + prefix.length)) });
     await confirmSession(session);

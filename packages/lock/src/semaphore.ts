@@ -145,13 +145,13 @@ export class Semaphore extends Lock<SemaphoreAcquireOptions> {
     { signal, waits }: { readonly signal: AbortSignal | undefined; readonly waits: boolean },
   ): Promise<Lease | undefined> {
     let counting: Promise<PermitCount> | undefined;
-    // The count follows the listing. If this contender is first in that listing, no other contender can take permits in
-    // the meantime.
+    // To save a round trip, the permits are counted directly after the wait queue is listed. The count is only used if
+    // this contender is first in that listing, because no other contender can then take permits in the meantime.
     const onListing = (): void => {
       counting = this.#permits.count(session);
       counting.catch(() => {});
     };
-    const gate = await acquireLease(session, this.#queue, {
+    const queueLease = await acquireLease(session, this.#queue, {
       ...this.#leaseOptions,
       data: this.#data,
       signal,
@@ -161,36 +161,36 @@ export class Semaphore extends Lock<SemaphoreAcquireOptions> {
         counting = undefined;
       },
     });
-    if (gate === undefined) return undefined;
+    if (queueLease === undefined) return undefined;
     try {
       let isFree = counting !== undefined && hasCapacity(await counting, permits);
       for (;;) {
         if (!isFree && !waits) break;
-        if (!isFree) await this.#permits.waitForCapacity(session, permits, [signal, gate.signal]);
-        const leases = await this.#takePermits(session, permits, gate, signal);
+        if (!isFree) await this.#permits.waitForCapacity(session, permits, [signal, queueLease.signal]);
+        const leases = await this.#takePermits(session, permits, queueLease, signal);
         if (leases !== undefined) {
           // The caller does not need to wait for this delete: it only unblocks the next contender.
-          void gate[Symbol.asyncDispose]();
+          void queueLease[Symbol.asyncDispose]();
           return leases;
         }
         isFree = false;
       }
     } catch (error) {
-      await gate[Symbol.asyncDispose]();
+      await queueLease[Symbol.asyncDispose]();
       if (signal?.aborted !== true && wasEvicted(error, session)) return undefined;
       throw error;
     }
-    await gate[Symbol.asyncDispose]();
+    await queueLease[Symbol.asyncDispose]();
     return undefined;
   }
 
   async #takePermits(
     session: Session,
     permits: number,
-    gate: NodeLease,
+    queueLease: NodeLease,
     signal: AbortSignal | undefined,
   ): Promise<Lease | undefined> {
-    peek(() => gate.assertHeld());
+    peek(() => queueLease.assertHeld());
     const taken = await this.#permits.take(session, permits, signal);
     const leases = taken?.map(
       ({ path, stat }) =>

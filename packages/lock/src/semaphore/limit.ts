@@ -43,11 +43,11 @@ export function checkCount(count: number, name: string, path: string, min = 0): 
  * to the semaphore, so that it is valid under any chroot.
  */
 export function withLimit(data: string, limit: number | SharedLimit, semaphorePath: string): string {
-  const stated =
+  const storedLimit =
     typeof limit === "number"
       ? limit
       : { path: posix.relative(semaphorePath, limit.path), initial: limit.initial ?? 0 };
-  return JSON.stringify({ ...(JSON.parse(data) as object), limit: stated });
+  return JSON.stringify({ ...(JSON.parse(data) as object), limit: storedLimit });
 }
 
 /**

@@ -32,11 +32,11 @@ export class Permits {
   /** Reads the permits and the limit. Both requests are sent synchronously. */
   async count(session: Session): Promise<PermitCount> {
     const { directory, limit } = this.#options;
-    const [names = [], limitNow] = await Promise.all([
+    const [names = [], currentLimit] = await Promise.all([
       ignoreNoNode(retryInSession(session, () => session.children(directory))),
       readLimit(session, limit),
     ]);
-    return { names: sortContenders(names, permitMarker).map(({ name }) => name), limit: limitNow };
+    return { names: sortContenders(names, permitMarker).map(({ name }) => name), limit: currentLimit };
   }
 
   /**
@@ -93,9 +93,10 @@ export class Permits {
     const created = results.flatMap((result) => (result.status === "fulfilled" ? [result.value] : []));
     try {
       await Promise.all(creating);
-      const early = await counting;
+      const firstCount = await counting;
       // The first count misses a permit whose create was retried, because of missing parents or a lost response.
-      const count = early !== undefined && includesAll(early, created) ? early : await this.count(session);
+      const count =
+        firstCount !== undefined && includesAll(firstCount, created) ? firstCount : await this.count(session);
       await confirmSession(session);
       if (count.names.length <= count.limit && includesAll(count, created)) return created;
     } catch (error) {
