@@ -1,9 +1,10 @@
 import { expect, it } from "vitest";
-import { flushMicrotasks, rejection, trackSettled } from "../../../test/support/fake/turns.ts";
+import { rejection, trackSettled } from "../../../test/support/fake/turns.ts";
 import type { ZnodeTree } from "../../../test/support/fake/znode-tree.ts";
 import { Mutex } from "../src/mutex.ts";
 import { ReadWriteLock } from "../src/read-write-lock.ts";
 import { Semaphore } from "../src/semaphore.ts";
+import { serveUntil } from "./support/calls.ts";
 import { acquired, type Contender, mutexOf, serveAll } from "./support/contender.ts";
 import { withThreeContenders } from "./support/three-contenders.ts";
 
@@ -19,17 +20,6 @@ withThreeContenders((three) => {
 function deleteDirectory(path: string): void {
   for (const name of tree.children(path)) tree.delete(`${path}/${name}`);
   tree.delete(path);
-}
-
-/** Serves the contender's requests, and stops before the first one with this op and path prefix. */
-async function serveUntil({ session }: Contender, op: string, path: string): Promise<void> {
-  for (;;) {
-    await flushMicrotasks();
-    const operation = session.open[0]?.operation;
-    if (operation === undefined) expect.fail(`no ${op} was sent`);
-    if (operation.op === op && "path" in operation && operation.path.startsWith(path)) return;
-    await session.serve(1);
-  }
 }
 
 it("acquire() keeps waiting if the directory was recreated during a disconnect and the blocker's event comes first", async () => {

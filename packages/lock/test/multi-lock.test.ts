@@ -4,6 +4,7 @@ import { ZnodeTree } from "../../../test/support/fake/znode-tree.ts";
 import { listenersOf } from "../../../test/support/listeners.ts";
 import { MultiLock } from "../src/multi-lock.ts";
 import { Mutex } from "../src/mutex.ts";
+import { blocked, outcomeOf } from "./support/calls.ts";
 import { Contender, released, serveAll } from "./support/contender.ts";
 
 let tree: ZnodeTree;
@@ -81,5 +82,49 @@ describe("MultiLock", () => {
     expect(lease.validUntil).toBeLessThanOrEqual(performance.now());
     expect(() => lease.assertHeld()).toThrow(expect.objectContaining({ reason: "session-ended" }));
     await released(a, lease);
+  });
+
+  it("tryAcquire() releases the first lock if the second is taken", async () => {
+    await outcomeOf(b, new Mutex(b.client, "/y").acquire());
+    expect(await outcomeOf(a, new MultiLock(a.client, ["/x", "/y"]).tryAcquire())).toBeUndefined();
+    expect(contenderCounts()).toEqual([0, 1]);
+  });
+
+  it.each([{}, { timeoutMs: 5_000 }])(
+    "acquire(%o) starts again if it loses one lock while it waits for another",
+    async (options) => {
+      const held = await outcomeOf(b, new Mutex(b.client, "/z").acquire());
+      const waiting = await blocked(a, new MultiLock(a.client, ["/x", "/y", "/z"]).acquire(options));
+      tree.delete(`/x/${tree.children("/x")[0]}`);
+      await vi.advanceTimersByTimeAsync(100);
+      await blocked(a, waiting.promise);
+      expect(contenderCounts()).toEqual([1, 1]);
+      await released(b, held);
+      expect((await outcomeOf(a, waiting.promise)).signal.aborted).toBe(false);
+    },
+  );
+
+  it("tryAcquire() returns undefined if it loses the first lock while it acquires the last", async () => {
+    const trying = new MultiLock(a.client, ["/x", "/y"], { onSuspended: "abort" }).tryAcquire();
+    await a.session.serve(3);
+    await a.session.disconnect();
+    await a.session.connect();
+    await vi.advanceTimersByTimeAsync(100);
+    expect([await outcomeOf(a, trying), contenderCounts()]).toEqual([undefined, [0, 0]]);
+  });
+
+  it("tryAcquire() rejects if the session expires after the first lock", async () => {
+    const failing = rejection(new MultiLock(a.client, ["/x", "/y"]).tryAcquire());
+    await a.session.serve(2);
+    await a.loseSession();
+    expect((await outcomeOf(a, failing)).message).toMatch(/expired|session ended/);
+  });
+
+  it("acquire() rejects without a request if the paths exceed the session's limit on ephemeral paths", async () => {
+    const paths = ["/x", "/y"].map((path) => path.padEnd(500_000, "x"));
+    await expect(outcomeOf(a, new MultiLock(a.client, paths).acquire())).rejects.toMatchObject({
+      code: "EPHEMERAL_LIMIT",
+    });
+    expect(a.session.log).toHaveLength(0);
   });
 });
