@@ -4,6 +4,7 @@ import { ErrorCode } from "@quorate/protocol";
 import { beforeEach, describe, expect, it, vi } from "vitest";
 import { rejection, trackSettled } from "../../../../test/support/fake/turns.ts";
 import { Mutex } from "../../src/index.ts";
+import { serveUntil } from "../support/calls.ts";
 import { mutexOf } from "../support/contender.ts";
 import {
   a,
@@ -11,7 +12,6 @@ import {
   contenderPaths,
   holderPath,
   served,
-  serveUpTo,
   stateOf,
   tree,
   withLockDirectory,
@@ -40,7 +40,7 @@ describe("with handOffs", () => {
     const last = await served(next);
     expect(a.session.log).toEqual([]);
     const releasing = trackSettled(last.release());
-    await serveUpTo(a, "delete");
+    await serveUntil(a, "delete");
     expect(releasing.state).toBe("pending");
     await served(releasing.promise);
     expect([contenderPaths(), a.session.log.length]).toEqual([[], 1]);
@@ -83,7 +83,7 @@ describe("with handOffs", () => {
   it("release() does not hand off after a commit with an unknown outcome, so that it cannot apply later", async () => {
     const { lease, next, znode } = await twoTasks();
     const committing = rejection(lease.transaction().create("/late").commit());
-    await serveUpTo(a, "multi");
+    await serveUntil(a, "multi");
     const delayed = [...a.session.open];
     await a.session.disconnect();
     await a.session.connect();
@@ -130,7 +130,7 @@ describe("with handOffs", () => {
   it("acquire() rejects for all waiting tasks if the create fails, and a later call succeeds", async () => {
     const { signal } = new AbortController();
     const failures = Promise.all([mutex.acquire({ signal }), mutex.acquire()].map(rejection));
-    await serveUpTo(a, "create2");
+    await serveUntil(a, "create2");
     await a.session.respondWithError(ErrorCode.NO_AUTH);
     expect(await served(failures)).toMatchObject([{ code: "NO_AUTH" }, { code: "NO_AUTH" }]);
     expect(contenderPaths()).toEqual([]);
@@ -258,7 +258,7 @@ describe("fencingToken with handOffs", () => {
     tree.set("/l", String(lease.fencingToken));
     const { czxid } = tree.create("/l/_c_x-lock-", 3, 7n).stat;
     void lease.release();
-    await serveUpTo(a, op);
+    await serveUntil(a, op);
     await disturb();
     await stateOf(next);
     tree.endSession(7n);

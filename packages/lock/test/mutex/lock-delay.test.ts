@@ -2,8 +2,9 @@ import { ErrorCode } from "@quorate/protocol";
 import { beforeEach, describe, expect, it } from "vitest";
 import { rejection } from "../../../../test/support/fake/turns.ts";
 import { Mutex } from "../../src/index.ts";
+import { serveUntil } from "../support/calls.ts";
 import { mutexOf } from "../support/contender.ts";
-import { a, b, holderPath, served, serveUpTo, stateOf, tree, withLockDirectory } from "../support/lock-directory.ts";
+import { a, b, holderPath, served, stateOf, tree, withLockDirectory } from "../support/lock-directory.ts";
 
 withLockDirectory();
 const lockDelayMs = 1_000;
@@ -28,7 +29,7 @@ describe("with lockDelayMs", () => {
 
   it("acquire() does not wait for its own marker after a lost response", async () => {
     const running = mutex.run(() => {});
-    await serveUpTo(a, "multi");
+    await serveUntil(a, "multi");
     await a.session.loseResponses();
     await a.session.connect();
     await served(running, 100);
@@ -40,7 +41,7 @@ describe("with lockDelayMs", () => {
     async (isLost) => {
       const controller = new AbortController();
       const failure = rejection(mutex.acquire({ signal: controller.signal }));
-      await serveUpTo(a, "multi");
+      await serveUntil(a, "multi");
       if (isLost) await a.session.loseResponses();
       controller.abort();
       if (isLost) await a.session.connect();
@@ -51,7 +52,7 @@ describe("with lockDelayMs", () => {
 
   it("acquire() rejects and leaves no znode if the server rejects the marker", async () => {
     const failure = rejection(mutex.acquire());
-    await serveUpTo(a, "multi");
+    await serveUntil(a, "multi");
     await a.session.respondWithError(ErrorCode.NO_AUTH, 1);
     expect(await served(failure)).toMatchObject({ code: "NO_AUTH" });
     expect(tree.children("/l")).toEqual([]);
@@ -77,7 +78,7 @@ describe("with lockDelayMs", () => {
     ["failed", "the server rejects it", () => a.session.respondWithError(ErrorCode.NO_AUTH, 0)],
   ])("release() is %s if %s", async (state, _, disturb) => {
     const releasing = (await served(mutex.acquire())).release();
-    await serveUpTo(a, "multi");
+    await serveUntil(a, "multi");
     await disturb();
     expect(await stateOf(releasing)).toBe(state);
   });
@@ -108,7 +109,7 @@ describe("with lockDelayMs, after a holder has lost the lock", () => {
     "acquire() waits if reading the marker fails with %i",
     async (code) => {
       const acquiring = mutex.acquire();
-      await serveUpTo(a, "getData");
+      await serveUntil(a, "getData");
       await a.session.respondWithError(code);
       expect([await stateOf(acquiring, lockDelayMs - 1), await stateOf(acquiring, 1)]).toEqual(["pending", "done"]);
     },

@@ -2,8 +2,9 @@ import { ErrorCode } from "@quorate/protocol";
 import { describe, expect, it, vi } from "vitest";
 import { rejection } from "../../../../test/support/fake/turns.ts";
 import { type LockContender, Mutex, revokeContender } from "../../src/index.ts";
+import { serveUntil } from "../support/calls.ts";
 import { mutexOf, serveAll } from "../support/contender.ts";
-import { a, b, holderPath, served, serveUpTo, stateOf, tree, withLockDirectory } from "../support/lock-directory.ts";
+import { a, b, holderPath, served, stateOf, tree, withLockDirectory } from "../support/lock-directory.ts";
 
 withLockDirectory();
 
@@ -82,7 +83,7 @@ describe("onRevoke", () => {
     const onRevoke = vi.fn();
     await served(mutexOf(a).acquire({ onRevoke }));
     tree.set(holderPath(), "__REVOKE__");
-    await serveUpTo(a, "getData");
+    await serveUntil(a, "getData");
     await disturb();
     await serveAll(a);
     expect([onRevoke.mock.calls, logged.mock.calls.length]).toEqual([[], errors]);
@@ -97,7 +98,7 @@ describe("revoke()", () => {
   it("asks the next holder if the holder releases the lock during the call", async () => {
     const [first] = [enqueue("first"), enqueue("second")];
     const revoking = mutexOf(b).revoke();
-    await serveUpTo(b, "setData");
+    await serveUntil(b, "setData");
     tree.delete(first.path);
     expect(await served(revoking)).toBe(true);
     expect(await holder()).toMatchObject({ id: "second", revoked: true });
@@ -116,7 +117,7 @@ describe("revoke()", () => {
   it("does not overwrite data that the application writes to the lock's znode during the call", async () => {
     enqueue("first");
     const revoking = mutexOf(b).revoke();
-    await serveUpTo(b, "setData");
+    await serveUntil(b, "setData");
     tree.set("/l", "the data of the application");
     await served(revoking);
     expect(tree.data("/l")).toBe("the data of the application");
@@ -142,7 +143,7 @@ describe("revoke()", () => {
   ] as const)("asks the holder if the copy of its id fails with %s", async (code, id) => {
     enqueue("first");
     const revoking = mutexOf(b).revoke();
-    await serveUpTo(b, "setData");
+    await serveUntil(b, "setData");
     await b.session.respondWithError(ErrorCode[code]);
     expect(await served(revoking)).toBe(true);
     expect(await holder()).toMatchObject({ id, revoked: true });
@@ -151,7 +152,7 @@ describe("revoke()", () => {
   it("rejects if the connection is lost during the copy", async () => {
     enqueue("first");
     const failure = rejection(mutexOf(b).revoke());
-    await serveUpTo(b, "setData");
+    await serveUntil(b, "setData");
     await b.session.disconnect();
     await b.session.connect();
     expect(await served(failure, 100)).toMatchObject({ code: "CONNECTION_LOSS" });

@@ -19,12 +19,12 @@ export async function blocked<T>(contender: Contender, call: Promise<T>): Promis
 }
 
 /** Serves the contender's requests, and stops before the first one with this op and path prefix. */
-export async function serveUntil({ session }: Contender, op: string, path: string): Promise<void> {
+export async function serveUntil({ session }: Contender, op: string, path = ""): Promise<void> {
   for (;;) {
     await flushMicrotasks();
     const operation = session.open[0]?.operation;
     if (operation === undefined) expect.fail(`no ${op} was sent`);
-    if (operation.op === op && "path" in operation && operation.path.startsWith(path)) return;
+    if (operation.op === op && ("path" in operation ? operation.path : "").startsWith(path)) return;
     await session.serve(1);
   }
 }

@@ -1,5 +1,5 @@
 import { expect, vi } from "vitest";
-import { flushMicrotasks, trackSettled } from "../../../../test/support/fake/turns.ts";
+import { trackSettled } from "../../../../test/support/fake/turns.ts";
 import type { ZnodeTree } from "../../../../test/support/fake/znode-tree.ts";
 import { type Contender, serveAll } from "./contender.ts";
 import { withThreeContenders } from "./three-contenders.ts";
@@ -30,13 +30,6 @@ export async function stateOf(call: Promise<unknown>, ms = 0): Promise<string> {
 export async function served<T>(call: Promise<T>, ms = 0): Promise<T> {
   expect(await stateOf(call, ms)).not.toBe("pending");
   return call;
-}
-
-/** Serves the requests before the first one with this operation. */
-export async function serveUpTo({ session }: Contender, op: string): Promise<void> {
-  await flushMicrotasks();
-  while (session.open.length > 0 && session.open[0]?.operation.op !== op) await session.serve(1);
-  expect(session.open[0]?.operation.op).toBe(op);
 }
 
 /** The paths of the contenders in `/l`, in queue order. */
