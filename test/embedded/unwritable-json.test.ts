@@ -82,7 +82,7 @@ describe.each(replacements)("%s", (_, code, write) => {
 });
 
 test("ConfigWatcher.update() rejects a function as the whole value with the reason", () =>
-  expectRejection(() => config.update(() => fail), "CONFIG_INVALID", "cannot be written as JSON: it is a function"));
+  expectRejection(() => config.update(() => fail), "CONFIG_INVALID", "the callback returned a function"));
 
 test("an unencodable value's issue has its path as an array of keys", async () => {
   const error = await failureOf(() => new Queue(client, "/queue").put({ ids: [1n] }));
