@@ -198,3 +198,9 @@ describe("the errors of a term", () => {
     expect(await rejection(latch.proclaim(5 as never))).toMatchObject({ code: "INVALID_ARGUMENT", op: "proclaim" });
   });
 });
+
+it("proclaim() rejects with ABORTED if its signal has aborted", async () => {
+  await startRun();
+  const proclaiming = latch.proclaim("x", { signal: AbortSignal.abort() });
+  expect(await served(rejection(proclaiming))).toMatchObject({ code: "ABORTED" });
+});

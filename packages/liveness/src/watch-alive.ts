@@ -88,7 +88,7 @@ async function* watch(
   const changes = new BackgroundReader(cache.changes({ signal }), onChange, wakeup);
   while (!changes.hasEnded) {
     // After a reconnect, the cache is current before the tracker has received all of its changes. Wait for them, or a
-    // process that died during the disconnect would be reported as alive.
+    // process that died during the disconnect could be reported as alive.
     const isRecovering = !tracker.isCertain && !cache.stale;
     if (isRecovering) await new Promise<void>((resolve) => timers.setImmediate(resolve));
     if (changes.hasEnded || peekState(client) === "closed") break;

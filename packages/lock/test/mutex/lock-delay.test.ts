@@ -1,5 +1,5 @@
 import { ErrorCode } from "@quorate/protocol";
-import { beforeEach, describe, expect, it } from "vitest";
+import { beforeEach, describe, expect, it, vi } from "vitest";
 import { rejection } from "../../../../test/support/fake/turns.ts";
 import { Mutex } from "../../src/index.ts";
 import { serveUntil } from "../support/calls.ts";
@@ -130,4 +130,16 @@ describe("with lockDelayMs, after a holder has lost the lock", () => {
     expect(await stateOf(acquiring, lockDelayMs - 1)).toBe("pending");
     (await served(acquiring, 100)).assertHeld();
   });
+});
+
+it("acquire() does not replace the marker if its znode is deleted while that write is in flight", async () => {
+  tree.create("/l/held");
+  void mutex.acquire().catch(() => {});
+  await served(Promise.resolve());
+  await vi.advanceTimersByTimeAsync(lockDelayMs);
+  await serveUntil(a, "multi");
+  const before = tree.apply({ op: "exists", path: "/l/held", watch: false });
+  tree.delete(holderPath());
+  await served(Promise.resolve());
+  expect(tree.apply({ op: "exists", path: "/l/held", watch: false })).toEqual(before);
 });
