@@ -81,7 +81,6 @@ export class LiveConfig<Value, From extends Origin & { readonly version?: number
   readonly #decoder = new LatestDecoder<Value, From>((state, result) => this.#handleResult(state, result));
   #opening: Opening<Published<Value, From>> | undefined;
   #caches: readonly (NodeCache | TreeCache)[] | undefined;
-  #isBehind = false;
   /** Set during the wait for a consistent read. `counts` has the events of each path in the current period. */
   #busy: { readonly periods: number; readonly since: number; readonly counts: Map<string, number> } | undefined;
   #nextBusyWarningAt = 0;
@@ -248,7 +247,6 @@ export class LiveConfig<Value, From extends Origin & { readonly version?: number
   async #read(cache: NodeCache | TreeCache): Promise<void> {
     for await (const _ of cache.changes()) {
       if (this.#options.needsSettled) {
-        this.#isBehind = true;
         this.#staleness.setBehind(true);
         this.#changes.set(this.#changes.value + 1);
       } else this.#enqueueState();
@@ -261,7 +259,6 @@ export class LiveConfig<Value, From extends Origin & { readonly version?: number
       await allSettled(caches);
       if (this.#isEnded) return;
       this.#busy = undefined;
-      this.#isBehind = false;
       this.#staleness.setBehind(false);
       this.#enqueueState();
     }
@@ -327,7 +324,7 @@ export class LiveConfig<Value, From extends Origin & { readonly version?: number
       await allSettled(this.caches);
     }
     do await nextImmediate();
-    while (this.#isBehind && !this.#isEnded);
+    while (this.#staleness.isBehind && !this.#isEnded);
     await this.#decoder.whenIdle();
   }
 

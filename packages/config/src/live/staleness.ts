@@ -35,6 +35,10 @@ export class Staleness {
     this.#loadedAtMs = timers.performance.now();
   }
 
+  get isBehind(): boolean {
+    return this.#behindSinceMs !== undefined;
+  }
+
   setBehind(isBehind: boolean): void {
     this.#behindSinceMs = isBehind
       ? (this.#behindSinceMs ?? this.#staleSinceMs ?? timers.performance.now())

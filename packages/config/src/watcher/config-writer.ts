@@ -56,9 +56,7 @@ export class ConfigWriter<Value, Input> {
   ): Promise<ConfigVersion<Value>> {
     const { client, typed, syntax } = this.#options;
     return this.#change("update", options, async (node, write, inner) => {
-      const planned = await planUpdate(typed, syntax, node, (draft) =>
-        typed.applyUpdate(node, draft, change, { keepsKind: true }),
-      );
+      const planned = await planUpdate(typed, syntax, node, change);
       if (planned.kind === "write") return write(planned.written);
       // Without a write, no version conflict reveals that the cached znode is out of date.
       return isSameWrite(await client.exists(this.#path, inner), node?.stat) ? planned : undefined;

@@ -33,8 +33,7 @@ export async function planUpdate<Value>(
   const source = hasInstances ? (withInstancesOf(value, (await typed.valueIn(node, "update")).value) as Value) : value;
   // Parts of a schema's output may belong to the schema, such as its defaults.
   const draft = syntax === undefined ? copyOf(source) : treeOf(source);
-  const returned = await change(draft);
-  const next = returned === undefined ? draft : returned;
+  const next = await typed.applyUpdate(node, draft, change, { keepsKind: true });
   // Check the limits first, because comparing and editing are recursive.
   const exceeded = exceededLimit(next);
   if (exceeded !== undefined) throw typed.invalidError("the value is invalid", exceeded, "update");
