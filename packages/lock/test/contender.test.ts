@@ -1,21 +1,12 @@
 import { hostname } from "node:os";
 import { describe, expect, it, vi } from "vitest";
 import { rejection } from "../../../test/support/fake/turns.ts";
-import type { ZnodeTree } from "../../../test/support/fake/znode-tree.ts";
 import { type Lock, MultiLock, Mutex, ReadWriteLock, Semaphore } from "../src/index.ts";
 import { blocked, outcomeOf, serveUntil } from "./support/calls.ts";
-import { type Contender, mutexOf } from "./support/contender.ts";
-import { withThreeContenders } from "./support/three-contenders.ts";
+import { mutexOf } from "./support/contender.ts";
+import { a, b, tree, withLockDirectory } from "./support/lock-directory.ts";
 
-let tree: ZnodeTree;
-let a: Contender;
-let b: Contender;
-
-withThreeContenders((three) => {
-  tree = three.tree;
-  [a, b] = three.contenders;
-  tree.create("/l");
-});
+withLockDirectory();
 
 /** Enqueues a contender of the session 0x7. */
 const enqueue = (data = "") => tree.create("/l/lock-", 3, 7n, data);
