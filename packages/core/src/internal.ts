@@ -26,6 +26,7 @@ export { LatestValue, stoppable } from "./async/latest-value.ts";
 export { LinkedQueue } from "./async/linked-queue.ts";
 export { Notifier } from "./async/notifier.ts";
 export { isPromise, type MaybePromise } from "./async/promises.ts";
+export { TimeoutExtension } from "./async/timeout-extension.ts";
 export { WaiterQueue } from "./async/waiter-queue.ts";
 export { NodeStore, overwrittenNodes, unknownStat } from "./cache/cached-node.ts";
 export {
@@ -86,7 +87,7 @@ export {
   untilGraceEnds,
   viewWithin,
 } from "./recipe/lease/timed-run.ts";
-export { backOff, retryIdempotent, transientRetryDelayMs } from "./recipe/retry.ts";
+export { attemptWhenConnected, backOff, retryIdempotent, transientRetryDelayMs } from "./recipe/retry.ts";
 export { RunTimeout, resolveRunTimeoutMs, settledSignal } from "./recipe/run-timeout.ts";
 export { ServerClock } from "./recipe/server-clock.ts";
 export { confirmSession, readOnOneConnection, seenZxid, znodeExists } from "./recipe/session-reads.ts";
@@ -110,12 +111,14 @@ export {
 export { assertContendersFit } from "./recipe/wait-queue/admission.ts";
 export { sharePosition } from "./recipe/wait-queue/own-contenders.ts";
 export { checkSequence, nextSequence, sequenceLimits } from "./recipe/wait-queue/sequence-counter.ts";
+export { shareListing } from "./recipe/wait-queue/shared-listing.ts";
 export { isFresh, isSameWrite, readBase } from "./recipe/write-base.ts";
 export { type Backoff, type BackoffOptions, backoffMs, resolveBackoff, transientBackoffMs } from "./retry/backoff.ts";
 export { defaultContenderId, defaultParticipantId } from "./runtime/default-id.ts";
 export { isError, isPlainObject, messageOf } from "./runtime/realm.ts";
 export { peek, peekState } from "./session/peek.ts";
 export { batched, lastConfirmedAt } from "./session/session.ts";
+export { sessionLocal } from "./session/session-local.ts";
 export { type ClockMemory, elapsedSince, resetClock, swapClockMemory, wallClockMs } from "./time/clock.ts";
 export { durationUnitsMs, parseDurationMs } from "./time/duration.ts";
 export { marginOf, marginWarning } from "./time/session-deadline.ts";

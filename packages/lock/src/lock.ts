@@ -20,6 +20,7 @@ import {
   resolveRunTimeoutMs,
   runWithTimeout,
   suspendedPolicy,
+  TimeoutExtension,
   timers,
   traced,
   untilGraceEnds,
@@ -90,7 +91,8 @@ export abstract class Lock<Options extends CallOptions = CallOptions, Held exten
    * contender enqueues again.
    *
    * A failed call deletes its znode before it rejects, and waits up to 500 ms for that. If the servers do not respond
-   * in time, the znode is deleted in the background, or when the session ends.
+   * in time, the znode is deleted in the background, or when the session ends. If its turn comes while it is leaving
+   * after `timeoutMs`, the call acquires the lock instead. It can therefore resolve up to 500 ms after its timeout.
    *
    * @throws TimeoutError, which names the holder if it can be read within those 500 ms; AbortedError;
    *   InvalidArgumentError; ServerError such as NoAuthError; ClosedError
@@ -98,11 +100,11 @@ export abstract class Lock<Options extends CallOptions = CallOptions, Held exten
   acquire(options: Options = {} as Options): Promise<Held> {
     const context = { op: "acquire", path: this.path, options: this.#optionNames };
     const cleanupMs = cleanupTimeoutMs(this.client);
+    const timeoutMs = options?.timeoutMs;
+    const extension = timeoutMs === undefined ? undefined : new TimeoutExtension();
+    const take = ({ signal }: CallOptions): Promise<Held> => this.take(options, signal, extension);
     const wait = (): Promise<Held> =>
-      this.#nameHolderOnTimeout(
-        withDeadline(options, context, ({ signal }) => this.take(options, signal), discard, cleanupMs),
-        options?.timeoutMs,
-      );
+      this.#nameHolderOnTimeout(withDeadline(options, context, take, discard, cleanupMs, extension), timeoutMs);
     if (!waitChannel.hasSubscribers) return wait();
     return traced(waitChannel, { ...this.resource, client: this.client } satisfies WaitTrace, wait);
   }
@@ -174,8 +176,15 @@ export abstract class Lock<Options extends CallOptions = CallOptions, Held exten
     return this.waitQueues;
   }
 
-  /** Implements `acquire()`. `signal` combines the caller's signal and timeout. */
-  protected abstract take(options: Options, signal: AbortSignal | undefined): Promise<Held>;
+  /**
+   * Implements `acquire()`. `signal` combines the caller's signal and timeout. An override passes `extension` on to
+   * `super.take()`, or the lock is rarely granted under overload.
+   */
+  protected abstract take(
+    options: Options,
+    signal: AbortSignal | undefined,
+    extension?: TimeoutExtension,
+  ): Promise<Held>;
 
   /** Implements `tryAcquire()`. `signal` combines the caller's signal and timeout. */
   protected abstract tryTake(options: Options, signal: AbortSignal | undefined): Promise<Held | undefined>;

@@ -1,5 +1,11 @@
 import type { Client, Lease, Session, SuspendedPolicy } from "@quorate/core";
-import { callOptionNames, checkOptions, viewWithin } from "@quorate/core/internal";
+import {
+  attemptWhenConnected,
+  callOptionNames,
+  checkOptions,
+  type TimeoutExtension,
+  viewWithin,
+} from "@quorate/core/internal";
 import {
   acquireLease,
   type CallOptions,
@@ -120,8 +126,12 @@ export class Mutex extends Lock<AcquireOptions> {
     );
   }
 
-  protected override take(options: AcquireOptions, signal: AbortSignal | undefined): Promise<Lease> {
-    return this.#acquirer(options, signal, true) as Promise<Lease>;
+  protected override take(
+    options: AcquireOptions,
+    signal: AbortSignal | undefined,
+    extension?: TimeoutExtension,
+  ): Promise<Lease> {
+    return this.#acquirer(options, signal, true, extension) as Promise<Lease>;
   }
 
   protected override tryTake(options: AcquireOptions, signal: AbortSignal | undefined): Promise<Lease | undefined> {
@@ -135,10 +145,11 @@ export class Mutex extends Lock<AcquireOptions> {
 
 /** Acquires the lock with one znode for each call. */
 function basicAcquirer(client: Client, attempt: Attempt): Acquirer {
-  return ({ onRevoke }, signal, waits) => {
-    const inSession = (session: Session): ReturnType<Attempt> => attempt(session, { signal, waits, onRevoke });
+  return ({ onRevoke }, signal, waits, extension) => {
+    const inSession = (session: Session): ReturnType<Attempt> =>
+      attempt(session, { signal, waits, extension, onRevoke });
     // A waiter's znode is lost if its session expires or another client deletes it. The waiter then enqueues again.
-    return waits ? retryAcrossSessions(client, signal, inSession) : client.whenConnected({ signal }).then(inSession);
+    return waits ? retryAcrossSessions(client, signal, inSession) : attemptWhenConnected(client, signal, inSession);
   };
 }
 
@@ -159,8 +170,8 @@ export function mutexAttempt(
   const subject = `lock ${path}`;
   const resource = { kind: "lock", path };
   const { logger } = client;
-  const attempt: Attempt = (session, { signal, waits, onListing, onRevoke, release = deleteOwnNode }) => {
-    const options = { data, subject, resource, onSuspended, logger, signal, waits, onListing, release };
+  const attempt: Attempt = (session, { signal, waits, extension, onListing, onRevoke, release = deleteOwnNode }) => {
+    const options = { data, subject, resource, onSuspended, logger, signal, waits, extension, onListing, release };
     if (onRevoke === undefined) return acquireLease(session, queue, options);
     return acquireRevocableLease(client, session, queue, { ...options, onRevoke });
   };

@@ -173,7 +173,9 @@ describe("the TimeoutError of acquire()", () => {
     const second = await timeOut();
     a.session.takeLog();
     for (const failing of [first, second]) expect(await holderIn(failing)).toContain("job");
-    expect(a.session.log.filter((entry) => entry.startsWith("get"))).toEqual(["getChildren /l", `getData ${path}`]);
+    // The first listing is that of the second waiter, which checks whether its turn has come.
+    const reads = a.session.log.filter((entry) => entry.startsWith("get"));
+    expect(reads).toEqual(["getChildren /l", "getChildren /l", `getData ${path}`]);
   });
 
   it("does not replace the error of an earlier abort", async () => {

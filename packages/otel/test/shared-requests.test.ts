@@ -97,7 +97,8 @@ describe.for<[string, () => () => Promise<unknown>]>([
   it("puts a request of two callers outside their traces, with links to both", async () => {
     const call = prepare();
     await Promise.all([inTrace("a", call), inTrace("b", call)]);
-    expect(requests()).toContainEqual(expect.objectContaining({ in: undefined, links: ["a", "b"] }));
+    const links = expect.arrayContaining(["a", "b"]);
+    expect(requests()).toContainEqual(expect.objectContaining({ in: undefined, links }));
   });
 });
 

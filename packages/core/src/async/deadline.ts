@@ -5,6 +5,7 @@ import { AbortedError, type Outcome, TimeoutError } from "../errors/client-error
 import { clampDelay, ignoresFakeTimers, timers } from "../time/timers.ts";
 import { isMassAbort, onAbort } from "./abort.ts";
 import { attempted } from "./promises.ts";
+import type { TimeoutExtension } from "./timeout-extension.ts";
 
 /** The cancellation and timeout options that every asynchronous call accepts. */
 export interface CallOptions {
@@ -38,6 +39,7 @@ export interface ErrorContext extends CallTarget {
  *
  * @param cleanupMs called after a timeout or an abort. Returns how long to delay the rejection while `run` cleans up.
  *   Default 0.
+ * @param extension if `run` has enabled it, `run` may use the cleanup time after a timeout to complete the call
  * @throws InvalidArgumentError, AbortedError, TimeoutError
  */
 export async function withDeadlineSignal<T>(
@@ -46,23 +48,34 @@ export async function withDeadlineSignal<T>(
   run: (signal: AbortSignal) => Promise<T>,
   discard?: (value: T) => unknown,
   cleanupMs: () => number = () => 0,
+  extension?: TimeoutExtension,
 ): Promise<T> {
   checkCallOptions(options, context);
   const { signal, timeoutMs } = options;
   if (signal?.aborted) throw aborted(signal, { ...context, outcome: () => "not-applied" });
   return new Promise<T>((resolve, reject) => {
     const controller = new AbortController();
+    let extendedUntil = Number.POSITIVE_INFINITY;
     const stop = (error: Error): void => {
       settle();
       controller.abort(error);
-      const waitMs = cleanupMs();
-      if (waitMs === 0) reject(error);
+      const waitMs = Math.min(cleanupMs(), extendedUntil - timers.performance.now());
+      if (waitMs <= 0) reject(error);
       else settledWithin(waitMs, cleanup, () => reject(error));
     };
-    const cancelTimeout =
+    const expire = (error: Error): void => {
+      const extensionMs = extension?.isEnabled === true ? cleanupMs() : 0;
+      if (extensionMs === 0) return stop(error);
+      cancelTimeout?.();
+      extendedUntil = timers.performance.now() + extensionMs;
+      const timer = timers.setTimeout(() => stop(error), extensionMs);
+      cancelTimeout = () => timers.clearTimeout(timer);
+      extension?.start(error);
+    };
+    let cancelTimeout =
       timeoutMs === undefined || timeoutMs === Number.POSITIVE_INFINITY
         ? undefined
-        : startTimeout(() => stop(timedOut(timeoutMs, context)), clampDelay(timeoutMs), context);
+        : startTimeout(() => expire(timedOut(timeoutMs, context)), clampDelay(timeoutMs), context);
     const settle = (): void => {
       cancelTimeout?.();
       unsubscribe();
@@ -125,6 +138,7 @@ export function withDeadline<T>(
   run: (inner: CallOptions) => Promise<T>,
   discard?: (value: T) => unknown,
   cleanupMs?: () => number,
+  extension?: TimeoutExtension,
 ): Promise<T> {
   try {
     checkNames(options, context);
@@ -133,7 +147,7 @@ export function withDeadline<T>(
     return Promise.reject(error);
   }
   const timeoutMs = options.timeoutMs === undefined ? undefined : Number.POSITIVE_INFINITY;
-  return withDeadlineSignal(options, context, (signal) => run({ signal, timeoutMs }), discard, cleanupMs);
+  return withDeadlineSignal(options, context, (signal) => run({ signal, timeoutMs }), discard, cleanupMs, extension);
 }
 
 /**

@@ -71,8 +71,7 @@ export async function retryAcrossSessions<T>(
   let suspect: string | undefined;
   let losses = 0;
   for (;;) {
-    const isReady = peekState(client) === "connected" && coreOf(client.session).canSend && signal?.aborted !== true;
-    const session = isReady ? client.session : await client.whenConnected({ signal });
+    const session = readySession(client, signal) ?? (await nextConnection(client, signal));
     const startedAt = timers.performance.now();
     try {
       const result = await attempt(session);
@@ -89,6 +88,30 @@ export async function retryAcrossSessions<T>(
       }
     }
   }
+}
+
+/**
+ * Waits for a session, and calls `attempt` with it once. The attempts of this function and of `retryAcrossSessions()`
+ * start in call order.
+ *
+ * @throws the attempt's error; ClosedError; the signal's reason
+ */
+export async function attemptWhenConnected<T>(
+  client: Client,
+  signal: AbortSignal | undefined,
+  attempt: (session: Session) => Promise<T>,
+): Promise<T> {
+  return await attempt(readySession(client, signal) ?? (await nextConnection(client, signal)));
+}
+
+function readySession(client: Client, signal: AbortSignal | undefined): Session | undefined {
+  const isReady = peekState(client) === "connected" && coreOf(client.session).canSend && signal?.aborted !== true;
+  return isReady ? client.session : undefined;
+}
+
+/** Without `timeoutMs`, a call without a signal would take a fast path, and overtake earlier calls that have one. */
+function nextConnection(client: Client, signal: AbortSignal | undefined): Promise<Session> {
+  return client.whenConnected({ signal, timeoutMs: Number.POSITIVE_INFINITY });
 }
 
 /** A server that cannot resume sessions ends one with each request that it does not understand. */

@@ -1,5 +1,6 @@
 import { type Client, type Lease, type Session } from "@quorate/core";
 import {
+  attemptWhenConnected,
   checkInteger,
   hasUnknownOutcome,
   LinkedQueue,
@@ -40,7 +41,10 @@ interface HeldZnode {
  */
 export function handOffAcquirer(client: Client, queue: WaitQueue, attempt: Attempt, limit: number): Acquirer {
   const handOffs = new HandOffs(client, queue, attempt, limit);
-  return (options, signal, waits) => (waits ? handOffs.acquire(options, signal) : handOffs.tryAcquire(options, signal));
+  return (options, signal, waits) =>
+    waits
+      ? handOffs.acquire(options, signal)
+      : attemptWhenConnected(client, signal, (session) => handOffs.tryAcquire(session, options, signal));
 }
 
 class HandOffs {
@@ -93,8 +97,11 @@ class HandOffs {
   }
 
   /** @returns undefined if another task or process holds the lock or is waiting for it */
-  async tryAcquire({ onRevoke }: AcquireOptions, signal: AbortSignal | undefined): Promise<Lease | undefined> {
-    const session = await this.#client.whenConnected({ signal });
+  async tryAcquire(
+    session: Session,
+    { onRevoke }: AcquireOptions,
+    signal: AbortSignal | undefined,
+  ): Promise<Lease | undefined> {
     if (this.#isEnqueued) return undefined;
     this.#isEnqueued = true;
     let lease: NodeLease | undefined;

@@ -7,6 +7,7 @@
  * @module
  */
 import type { Lease, Session } from "@quorate/core";
+import type { TimeoutExtension } from "@quorate/core/internal";
 import type { NodeLease } from "@quorate/core/recipe";
 import type { AcquireOptions } from "./options.ts";
 
@@ -18,6 +19,7 @@ export type Acquirer = (
   options: AcquireOptions,
   signal: AbortSignal | undefined,
   waits: boolean,
+  extension?: TimeoutExtension,
 ) => Promise<Lease | undefined>;
 
 /**
@@ -30,6 +32,7 @@ export interface AttemptOptions extends Pick<AcquireOptions, "onRevoke"> {
   readonly signal: AbortSignal | undefined;
   /** Whether to wait for earlier contenders. */
   readonly waits: boolean;
+  readonly extension?: TimeoutExtension | undefined;
   /** Called immediately after the create and the listing are sent. */
   readonly onListing?: (() => void) | undefined;
   /** Releases the lock. Default: deletes the holder's znode. */

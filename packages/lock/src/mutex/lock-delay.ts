@@ -17,11 +17,12 @@ import {
   pause,
   peek,
   requireCapability,
+  type TimeoutExtension,
   unlessAborted,
 } from "@quorate/core/internal";
 import { deleteOwnNode, ignoreNoNode, readNewest, retryInSession } from "@quorate/core/recipe";
 import { wasEvicted } from "../lock.ts";
-import type { Attempt } from "./layers.ts";
+import type { Attempt, AttemptOptions } from "./layers.ts";
 
 /**
  * Makes an attempt wait for `delayMs` if the previous holder lost the lock without releasing it.
@@ -42,7 +43,7 @@ export function withLockDelay(attempt: Attempt, client: Client, path: string, de
     if (lease === undefined) return undefined;
     marker = new HoldMarker(session, lease.path);
     try {
-      await marker.claim(lease, delayMs, signal);
+      await marker.claim(lease, delayMs, options);
       return lease;
     } catch (error) {
       await lease[Symbol.asyncDispose]();
@@ -79,10 +80,10 @@ class HoldMarker {
    *
    * @throws LeaseLostError; the signal's reason; the error that ended the session; ServerError
    */
-  async claim(lease: Lease, delayMs: number, signal: AbortSignal | undefined): Promise<void> {
+  async claim(lease: Lease, delayMs: number, { signal, extension }: AttemptOptions): Promise<void> {
     let isOurs = await this.#create(lease, signal);
     while (!isOurs) {
-      await pauseWhileHeld(lease, delayMs, signal);
+      await pauseWhileHeld(lease, delayMs, signal, extension);
       // Another client may have deleted the marker in the meantime.
       isOurs = (await this.#replace(lease, signal)) || (await this.#create(lease, signal));
     }
@@ -147,8 +148,16 @@ class HoldMarker {
   }
 }
 
-async function pauseWhileHeld(lease: Lease, delayMs: number, signal: AbortSignal | undefined): Promise<void> {
+async function pauseWhileHeld(
+  lease: Lease,
+  delayMs: number,
+  signal: AbortSignal | undefined,
+  extension: TimeoutExtension | undefined,
+): Promise<void> {
   signal?.throwIfAborted();
+  // The extension is only for the round trips of a handover.
+  extension?.throwIfStarted();
+  if (extension !== undefined) extension.isEnabled = false;
   peek(() => lease.assertHeld());
   await pause(delayMs, signal, lease.signal);
   signal?.throwIfAborted();

@@ -2,13 +2,14 @@
  * ZooKeeper's lock recipe: create an ephemeral sequential znode, list its siblings, and watch the predecessor until
  * there is none.
  *
- * The optimizations have their own modules: position-tracker.ts decides when to list the siblings, and admission.ts
- * delays the create while the session is near its limit on ephemeral paths.
+ * The refinements have their own modules: position-tracker.ts decides when to list the siblings, admission.ts decides
+ * when to send the create, and leave.ts ends a wait that has timed out.
  *
  * @module
  */
 import type { Acl } from "@quorate/protocol";
 import type { Data } from "../../arguments/arguments.ts";
+import type { TimeoutExtension } from "../../async/timeout-extension.ts";
 import type { Logger } from "../../diagnostics/logger.ts";
 import { contenderChannel, type LeasedResource } from "../../diagnostics/tracing.ts";
 import type { Created } from "../../operations/znode-types.ts";
@@ -21,6 +22,7 @@ import { NodeLease } from "../lease/node-lease.ts";
 import { retryInSession } from "../retry.ts";
 import { confirmSession, isSessionConfirmed, znodeExists } from "../session-reads.ts";
 import { admit, type Slot } from "./admission.ts";
+import { leaveUnlessFirst } from "./leave.ts";
 import { PositionTracker } from "./position-tracker.ts";
 import type { Position, WaitQueue } from "./wait-queue.ts";
 
@@ -52,6 +54,12 @@ export interface AcquireLeaseOptions extends EnqueueOptions {
   readonly logger: Logger;
   /** Whether to wait for earlier contenders. Default: true. */
   readonly waits?: boolean | undefined;
+  /**
+   * The extension of the call's timeout.
+   *
+   * @internal
+   */
+  readonly extension?: TimeoutExtension | undefined;
   /**
    * Called if an earlier contender blocks this one. `node` is undefined if `waits` is false and the earlier contenders
    * have no znodes yet.
@@ -85,7 +93,7 @@ export interface ListedContenderNode extends ContenderNode {
   names: readonly string[];
 }
 
-/** How a wait ended: no contender blocks this one any more, or another client deleted its znode. */
+/** How a wait ended: no contender blocks this one any more, or its znode was deleted. */
 export type WaitResult =
   | { readonly kind: "first"; readonly watch: DeletionWatch | undefined }
   | { readonly kind: "evicted" };
@@ -95,7 +103,8 @@ export type WaitResult =
  * it leaves no znode behind. It retries transient errors, but works in one session only: wrap it in
  * `retryAcrossSessions()`.
  *
- * While the session is near its limit on ephemeral paths, it waits locally before it creates the znode.
+ * The calls of one session join the queue in call order. While the session is near its limit on ephemeral paths, they
+ * wait locally before they create their znodes.
  *
  * @returns undefined if another client deleted the znode, or if `waits` is false and the contender would have to wait
  * @throws the error that ended the session; the signal's reason; ServerError
@@ -112,12 +121,17 @@ export async function acquireLease(
     return undefined;
   }
   const slot = admission instanceof Promise ? await admission : admission;
+  const earlierCreates = slot.awaitEarlierCreates();
+  if (earlierCreates !== undefined) await earlierCreates;
   const node = await enqueue(session, queue, options, options.onFirst !== undefined, slot);
+  const { signal, extension } = options;
 
   if (isFirst(node)) {
     options.onFirst?.(node.names);
     if (isSessionConfirmed(session)) return leaseOf(node, options, undefined);
   } else {
+    // With only the holder ahead, there is no queue that could collapse.
+    if (extension !== undefined && node.names.length !== 2) extension.isEnabled = true;
     node.names = [];
     options.onWait?.(node);
     if (options.waits === false) {
@@ -128,12 +142,14 @@ export async function acquireLease(
 
   let result: WaitResult;
   try {
-    result = await waitUntilFirst(node, options.signal);
+    result = await waitUntilFirst(node, signal, extension);
   } catch (error) {
     await deleteOwnNode(session, node.path).catch(() => {});
     throw error;
   }
-  return result.kind === "first" ? leaseOf(node, options, result.watch) : undefined;
+  if (result.kind === "first") return leaseOf(node, options, result.watch);
+  extension?.throwIfStarted();
+  return undefined;
 }
 
 /**
@@ -151,8 +167,9 @@ export async function enqueue(
   needsNames = true,
   slot?: Slot,
 ): Promise<ListedContenderNode> {
+  const operations = slot?.mayBatch === false ? session : batched(session);
   const create = (): Promise<Created> =>
-    batched(session).create(joinPath(queue.directory, options.name ?? queue.marker), options.data, {
+    operations.create(joinPath(queue.directory, options.name ?? queue.marker), options.data, {
       mode: "ephemeral-sequential",
       protected: true,
       parents: "container",
@@ -167,8 +184,9 @@ export async function enqueue(
   try {
     created = await creating;
   } catch (error) {
-    slot?.failed();
-    throw options.signal?.aborted === true ? options.signal.reason : error;
+    const isAborted = options.signal?.aborted === true;
+    slot?.failed(isAborted);
+    throw isAborted ? options.signal?.reason : error;
   }
   const { path, stat } = created;
   const name = nodeName(path);
@@ -190,9 +208,14 @@ export function isFirst({ position }: ContenderNode): boolean {
  * Waits until no contender blocks `node`. Each waiter watches only its blocker and its own znode, so a release wakes
  * only the next waiter.
  *
+ * @param extension once it has started, the contender deletes its znode unless it is first
  * @throws the error that ended the session; the signal's reason; ServerError
  */
-export async function waitUntilFirst(node: ContenderNode, signal: AbortSignal | undefined): Promise<WaitResult> {
+export async function waitUntilFirst(
+  node: ContenderNode,
+  signal: AbortSignal | undefined,
+  extension?: TimeoutExtension,
+): Promise<WaitResult> {
   const { session, queue, path, name } = node;
   const core = coreOf(session);
   const tracker = new PositionTracker(session, queue, signal);
@@ -204,12 +227,17 @@ export async function waitUntilFirst(node: ContenderNode, signal: AbortSignal | 
       if (position.kind === "first") await confirmSession(session);
       if (position.kind === "missing" || ownWatch?.isGone) break;
       if (position.kind === "first") return { kind: "first", watch: ownWatch };
+      if (extension?.hasStarted === true) {
+        position = await leaveUnlessFirst(node, position, signal);
+        continue;
+      }
 
       const deletion = waitForDeletion(session, joinPath(queue.directory, position.blocker), signal);
       ownWatch ??= new DeletionWatch(session, node, deletion.cancel);
       ownWatch.onDeleted = deletion.cancel;
+      if (extension !== undefined) extension.onStart = deletion.cancel;
       await deletion.done;
-      if (ownWatch.isGone) break;
+      if (ownWatch.isGone || extension?.hasStarted) continue;
 
       const hasReconnected = connection !== core.info;
       connection = core.info;

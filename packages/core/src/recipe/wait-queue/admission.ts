@@ -67,6 +67,8 @@ export class Slot {
   readonly #admission: Admission;
   readonly #lane: Lane;
   readonly #bytes: number;
+  /** False if a later create follows immediately, which would overtake this one if its transaction had to be resent. */
+  mayBatch = true;
 
   constructor(admission: Admission, lane: Lane, bytes: number) {
     this.#admission = admission;
@@ -74,20 +76,50 @@ export class Slot {
     this.#bytes = bytes;
   }
 
+  /**
+   * Keeps the creates for one queue in call order. A create is sent again if its directory is missing or its
+   * transaction fails, so later creates wait for its result, and then go out together. Call it once, before the create.
+   *
+   * @returns undefined if the create may be sent immediately
+   */
+  awaitEarlierCreates(): Promise<void> | undefined {
+    const lane = this.#lane;
+    if (lane.creating === 0) {
+      lane.creating = 1;
+      return undefined;
+    }
+    return new Promise((start) => (lane.nextCreates ??= new LinkedQueue()).add({ slot: this, start }));
+  }
+
   /** Call it once, after the create has succeeded. */
   created(): void {
-    this.#admission.settle(this.#bytes);
+    this.#settle(Number.POSITIVE_INFINITY);
   }
 
   /** Call it once, after the create has failed. */
-  failed(): void {
-    this.#admission.settle(this.#bytes);
+  failed(isAborted: boolean): void {
+    // An aborted call may have left the directory missing, so the next create goes out alone.
+    this.#settle(isAborted ? 1 : Number.POSITIVE_INFINITY);
     this.release();
   }
 
   /** Call it once, after the znode is deleted. */
   release(): void {
     this.#admission.release(this.#lane);
+  }
+
+  #settle(maxNextCreates: number): void {
+    this.#admission.settle(this.#bytes);
+    const lane = this.#lane;
+    const { nextCreates } = lane;
+    if (--lane.creating > 0 || nextCreates === undefined) return;
+    lane.creating = Math.min(nextCreates.size, maxNextCreates);
+    for (let left = lane.creating; left > 0; left--) {
+      const next = nextCreates.first as NextCreate;
+      nextCreates.delete(next);
+      next.slot.mayBatch = left === 1;
+      next.start();
+    }
   }
 }
 
@@ -97,6 +129,15 @@ interface Lane {
   slots: number;
   /** Allocated on demand: most lanes never have a local waiter. */
   waiters: LinkedQueue<Waiter> | undefined;
+  /** The number of creates in flight. */
+  creating: number;
+  /** The admitted contenders that wait for those creates. */
+  nextCreates: LinkedQueue<NextCreate> | undefined;
+}
+
+interface NextCreate {
+  readonly slot: Slot;
+  readonly start: () => void;
 }
 
 interface Waiter {
@@ -217,7 +258,8 @@ class Admission {
 
   #laneOf(key: string): Lane {
     let lane = this.#lanes.get(key);
-    if (lane === undefined) this.#lanes.set(key, (lane = { key, slots: 0, waiters: undefined }));
+    if (lane === undefined)
+      this.#lanes.set(key, (lane = { key, slots: 0, waiters: undefined, creating: 0, nextCreates: undefined }));
     return lane;
   }
 

@@ -1,0 +1,72 @@
+import { UnsupportedError } from "../../errors/client-errors.ts";
+import { NoAuthError, NoNodeError } from "../../errors/server-errors.ts";
+import type { Session } from "../../session/session.ts";
+import { sessionLocal } from "../../session/session-local.ts";
+import { joinPath } from "../../znode/path.ts";
+import { deleteOwnNode } from "../cleanup.ts";
+import { listQueue } from "./shared-listing.ts";
+import type { Position, WaitQueue } from "./wait-queue.ts";
+
+interface Leaver {
+  readonly session: Session;
+  readonly queue: WaitQueue;
+  readonly path: string;
+  readonly name: string;
+}
+
+const missing: Position = { kind: "missing" };
+
+/**
+ * The directories in which a contender of the session is running `deleteWhileBlocked()`. One at a time is enough, because
+ * the others are usually younger. Each attempt costs a listing, so a mass timeout would otherwise take quadratic time.
+ */
+const leavingOf = sessionLocal(() => new Set<string>());
+
+/**
+ * Ends the wait of a contender that has timed out, so that the lock is not handed to a contender that is leaving.
+ *
+ * @returns "first", or "missing" after the znode is deleted
+ * @throws ServerError; the error that ended the session; the signal's reason
+ */
+export async function leaveUnlessFirst(
+  node: Leaver,
+  from: Position,
+  signal: AbortSignal | undefined,
+): Promise<Position> {
+  const { session, queue, path } = node;
+  const leaving = leavingOf(session);
+  if (!leaving.has(queue.directory)) {
+    leaving.add(queue.directory);
+    const position = await deleteWhileBlocked(node, from, signal).finally(() => leaving.delete(queue.directory));
+    if (position.kind !== "blocked") return position;
+  }
+  await deleteOwnNode(session, path);
+  return missing;
+}
+
+/**
+ * Deletes the znode in a transaction that checks its blocker. If the blocker is gone, finds the new position and retries.
+ *
+ * @returns "blocked" if the transaction failed for another reason
+ */
+async function deleteWhileBlocked(node: Leaver, from: Position, signal: AbortSignal | undefined): Promise<Position> {
+  const { session, queue, path, name } = node;
+  let position = from;
+  while (position.kind === "blocked") {
+    signal?.throwIfAborted();
+    const deleting = session.transaction().delete(path).check(joinPath(queue.directory, position.blocker)).commit();
+    // With a second round trip for each attempt, a contender in a long queue would run out of time.
+    const listing = listQueue(session, queue.directory, signal);
+    listing.catch(() => {});
+    try {
+      await deleting;
+      return missing;
+    } catch (error) {
+      // If the transaction is not available, the listing alone saves most handovers.
+      const isUnavailable = error instanceof UnsupportedError || error instanceof NoAuthError;
+      if (isUnavailable || error instanceof NoNodeError) position = (await listing).positionOf(name, queue);
+      if (!(error instanceof NoNodeError)) break;
+    }
+  }
+  return position;
+}
