@@ -1,5 +1,6 @@
 import { type Client, type Lease, NoNodeError, QuorateError, type Session, type SuspendedPolicy } from "@quorate/core";
 import {
+  attemptWhenConnected,
   checkOptions,
   checkSequence,
   confirmSession,
@@ -12,6 +13,7 @@ import {
   type OptionNames,
   onceAborted,
   sharePosition,
+  type TimeoutExtension,
   znodeExists,
 } from "@quorate/core/internal";
 import {
@@ -27,6 +29,7 @@ import {
 import { contenderData, type LockContender, readContenders } from "./contender.ts";
 import { Lock, type LockOptions, type LockRunOptions, lockOptions } from "./lock.ts";
 import { isLostWithZnode, OwnerScope, withOwner } from "./owner.ts";
+import { OwnerAcquisitions } from "./owner-acquisitions.ts";
 
 /** A process that holds a read-write lock or waits for it. */
 export interface ReadWriteContender extends LockContender {
@@ -41,7 +44,7 @@ export interface ReadWriteContender extends LockContender {
  * `InterProcessReadWriteLock`.
  *
  * Both locks are reentrant for an owner: the `owner` option, or the callback of this lock's `run()` until it settles. A
- * writer may also acquire the read lock. A reader that tries to acquire the write lock gets an UpgradeRefusedError.
+ * writer may also acquire the read lock, and concurrent calls of one owner share the lock. A reader that tries to acquire the write lock gets an UpgradeRefusedError.
  *
  * @example
  * ```ts
@@ -116,19 +119,29 @@ const acquireOptions: OptionNames<ReadWriteAcquireOptions> = defineCallOptions({
   timeoutMs: true,
 });
 
+/** What the read lock and the write lock know about each other's owners. */
+interface SharedByModes {
+  readonly acquisitions: OwnerAcquisitions;
+  readonly holds: OwnedHolds[];
+}
+
 /** The base class of the read lock and the write lock. */
 export abstract class ModeLock<Held extends Lease = Lease> extends Lock<ReadWriteAcquireOptions, Held> {
   /** The holds in this mode, by owner. */
   readonly holds: OwnedHolds = new OwnedHolds();
   /** Shared by the read lock and the write lock. */
   readonly owners: OwnerScope;
+  readonly #shared: SharedByModes;
   readonly #queue: WaitQueue;
   readonly #subject: string;
   readonly #data: string;
 
-  constructor(client: Client, queue: WaitQueue, mode: "read" | "write", options: LockOptions, owners: OwnerScope) {
+  /** @param other the lock of the other mode, if it was constructed first */
+  constructor(client: Client, queue: WaitQueue, mode: "read" | "write", options: LockOptions, other?: ModeLock) {
     super(client, queue.directory, options, acquireOptions, `${mode}-lock`);
-    this.owners = owners;
+    this.owners = other?.owners ?? new OwnerScope();
+    this.#shared = other === undefined ? { acquisitions: new OwnerAcquisitions(), holds: [] } : other.#shared;
+    this.#shared.holds.push(this.holds);
     this.#queue = queue;
     this.#subject = `${mode} lock ${queue.directory}`;
     this.#data = contenderData(options.id);
@@ -147,7 +160,9 @@ export abstract class ModeLock<Held extends Lease = Lease> extends Lock<ReadWrit
   /** Creates a nested hold in this mode, directly after a hold of the same owner in either mode. */
   holdNested(own: SessionHold, owner: unknown): Promise<NodeLease> {
     // oxlint-disable-next-line typescript/no-deprecated -- an application may have overridden the old name
-    return this.holdBehind(own, owner);
+    const holding = this.holdBehind(own, owner);
+    own.lease.keepUntil(holding);
+    return holding;
   }
 
   /** @deprecated Use `holdNested()`. */
@@ -160,10 +175,16 @@ export abstract class ModeLock<Held extends Lease = Lease> extends Lock<ReadWrit
     return lease;
   }
 
-  protected override take(options: ReadWriteAcquireOptions, signal: AbortSignal | undefined): Promise<Held> {
+  protected override take(
+    options: ReadWriteAcquireOptions,
+    signal: AbortSignal | undefined,
+    extension?: TimeoutExtension,
+  ): Promise<Held> {
     const owner = this.owners.ownerOf(options);
     return this.owners.acquire(owner, () =>
-      retryAcrossSessions(this.client, signal, (session) => this.hold(session, { owner, signal, waits: true })),
+      retryAcrossSessions(this.client, signal, (session) =>
+        this.#attempt(session, { owner, signal, waits: true, extension }),
+      ),
     );
   }
 
@@ -172,9 +193,20 @@ export abstract class ModeLock<Held extends Lease = Lease> extends Lock<ReadWrit
     signal: AbortSignal | undefined,
   ): Promise<Held | undefined> {
     const owner = this.owners.ownerOf(options);
-    return this.owners.acquire(owner, async () =>
-      this.hold(await this.client.whenConnected({ signal }), { owner, signal, waits: false }),
+    return this.owners.acquire(owner, () =>
+      attemptWhenConnected(this.client, signal, (session) => this.#attempt(session, { owner, signal, waits: false })),
     );
+  }
+
+  /** Calls `hold()`, after the owner's earlier acquisition has ended. */
+  #attempt(session: Session, options: ModeAttemptOptions): Promise<Held | undefined> {
+    const { owner, signal, waits } = options;
+    const { acquisitions, holds } = this.#shared;
+    const acquire = (): Promise<Held | undefined> => this.hold(session, options);
+    // A try cannot deadlock, and a try to read succeeds beside the owner's other read.
+    if (owner === undefined || (!waits && acquisitions.isWaiting(owner))) return acquire();
+    const enter = () => (holds.some((mode) => mode.of(owner) !== undefined) ? acquire() : undefined);
+    return acquisitions.run(owner, { signal, waits, enter, acquire });
   }
 
   protected override get waitQueues(): readonly WaitQueue[] {
@@ -196,7 +228,7 @@ export abstract class ModeLock<Held extends Lease = Lease> extends Lock<ReadWrit
 
   /** @deprecated Use `enqueueAndHold()`. */
   protected async holdInLine(session: Session, options: ModeAttemptOptions): Promise<NodeLease | undefined> {
-    const { owner, signal, waits } = options;
+    const { owner, signal, waits, extension } = options;
     const { onSuspended } = this;
     let lease: NodeLease | undefined;
     lease = await acquireLease(session, this.#queue, {
@@ -207,6 +239,7 @@ export abstract class ModeLock<Held extends Lease = Lease> extends Lock<ReadWrit
       logger: this.client.logger,
       signal,
       waits,
+      extension,
       release: (_, path) => {
         if (lease !== undefined) this.holds.remove(owner, lease);
         return deleteOwnNode(session, path);
@@ -221,6 +254,7 @@ export interface ModeAttemptOptions {
   readonly owner: unknown;
   readonly signal: AbortSignal | undefined;
   readonly waits: boolean;
+  readonly extension?: TimeoutExtension | undefined;
 }
 
 /**
@@ -232,7 +266,7 @@ export class ReadLock extends ModeLock {
   readonly #write: WriteLock;
 
   constructor(client: Client, path: string, options: LockOptions, write: WriteLock) {
-    super(client, readerQueue(path), "read", options, write.owners);
+    super(client, readerQueue(path), "read", options, write);
     this.#write = write;
   }
 
@@ -263,7 +297,7 @@ export class WriteLock extends ModeLock<WriteLease> {
 
   /** @param read returns the read lock, which is constructed later */
   constructor(client: Client, path: string, options: LockOptions, read: () => ModeLock) {
-    super(client, writerQueue(path), "write", options, new OwnerScope());
+    super(client, writerQueue(path), "write", options);
     this.#read = read;
   }
 
@@ -282,9 +316,7 @@ export class WriteLock extends ModeLock<WriteLease> {
 
   #writeLease(session: Session, lease: NodeLease, owner: unknown): WriteLease {
     const downgrade = async (): Promise<Lease> => {
-      const reading = this.#read().holdNested({ session, lease }, owner);
-      lease.keepUntil(reading);
-      const reader = await reading;
+      const reader = await this.#read().holdNested({ session, lease }, owner);
       await lease.release();
       return reader;
     };

@@ -82,6 +82,60 @@ describe.each([
   });
 });
 
+describe.each([
+  ["write", "write"],
+  ["write", "read"],
+  ["read", "read"],
+] as const)("concurrent calls of one owner, %s and then %s", (first, second) => {
+  it("share the lock although another writer enqueued between them", async () => {
+    const calls = [lock[first].acquire({ owner })];
+    const writer = trackSettled(lock.write.acquire());
+    calls.push(lock[second].acquire({ owner }));
+    const leases = await outcomeOf(a, Promise.all(calls));
+    expect(await summary()).toBe(`${first[0]}${second[0]}|w`);
+    for (const lease of leases) await released(a, lease);
+    expect(writer.state).toBe("done");
+  });
+
+  it("both run their callbacks if the first callback returns immediately", async () => {
+    const calls = [lock[first].run(() => 1, { owner }), lock[second].run(() => 2, { owner })];
+    expect([await outcomeOf(a, Promise.all(calls)), await summary()]).toEqual([[1, 2], "|"]);
+  });
+
+  it("share the lock after the session has expired during the wait", async () => {
+    const held = await outcomeOf(b, rival.write.acquire());
+    const calls = await blocked(a, Promise.all([lock[first].acquire({ owner }), lock[second].acquire({ owner })]));
+    await a.loseSession();
+    await released(b, held);
+    await outcomeOf(a, calls.promise);
+    expect(await summary()).toBe(`${first[0]}${second[0]}|`);
+  });
+
+  it("grant the lock to the second call if the first is aborted", async () => {
+    const held = await outcomeOf(b, rival.write.acquire());
+    const controller = new AbortController();
+    const aborted = rejection(lock[first].acquire({ owner, signal: controller.signal }));
+    const waiting = await blocked(a, lock[second].acquire({ owner }));
+    controller.abort();
+    await outcomeOf(a, aborted);
+    await released(b, held);
+    await outcomeOf(a, waiting.promise);
+    expect(await summary()).toBe(`${second[0]}|`);
+  });
+});
+
+it("write.acquire() rejects with UPGRADE_REFUSED if the owner's earlier read is still in flight", async () => {
+  const reading = lock.read.acquire({ owner });
+  expect(await failureOf(lock.write.acquire({ owner }))).toMatchObject({ code: "UPGRADE_REFUSED" });
+  await reading;
+  expect(await summary()).toBe("r|");
+});
+
+it("read.tryAcquire() succeeds while the owner's read.acquire() is in flight", async () => {
+  const leases = await outcomeOf(a, Promise.all([lock.read.acquire({ owner }), lock.read.tryAcquire({ owner })]));
+  expect([leases[1], await summary()]).toEqual([expect.anything(), "rr|"]);
+});
+
 it("write.acquire() rejects with UPGRADE_REFUSED until the owner releases the read lock", async () => {
   const reader = await outcomeOf(a, lock.read.acquire({ owner }));
   expect(await failureOf(lock.write.acquire({ owner }))).toMatchObject({

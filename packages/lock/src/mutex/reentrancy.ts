@@ -1,15 +1,16 @@
 import type { Client, Lease, Session } from "@quorate/core";
-import { hasTimedOut, LinkedQueue, timers, WaiterQueue } from "@quorate/core/internal";
+import { hasTimedOut, LinkedQueue, timers } from "@quorate/core/internal";
 import { isLostWithZnode, type OwnerScope } from "../owner.ts";
+import { OwnerAcquisitions } from "../owner-acquisitions.ts";
 import type { Acquirer } from "./layers.ts";
 import { LeaseHandle } from "./lease-handle.ts";
 
 /** Lets the owner of a mutex acquire it again without waiting. Calls without an owner go straight through. */
 export function withReentrancy(inner: Acquirer, owners: OwnerScope, client: Client): Acquirer {
   const holds = new ReentrantHolds(client);
-  return (options, signal, waits) => {
+  return (options, signal, waits, extension) => {
     const owner = owners.ownerOf(options);
-    const acquire = (): Promise<Lease | undefined> => inner(options, signal, waits);
+    const acquire = (): Promise<Lease | undefined> => inner(options, signal, waits, extension);
     return owner === undefined ? acquire() : owners.acquire(owner, () => holds.enter(owner, signal, waits, acquire));
   };
 }
@@ -17,10 +18,7 @@ export function withReentrancy(inner: Acquirer, owners: OwnerScope, client: Clie
 /** The holds on one lock, by owner. An owner enters its latest hold, however often it acquires the lock. */
 export class ReentrantHolds {
   readonly #holds = new Map<unknown, SharedHold>();
-  /** For each owner with an acquisition in flight, whether it is a blocking one. */
-  readonly #acquiring = new Map<unknown, boolean>();
-  /** The calls that wait for that acquisition. */
-  readonly #followers = new Map<unknown, WaiterQueue>();
+  readonly #acquisitions = new OwnerAcquisitions();
   readonly #client: Client | undefined;
 
   constructor(client?: Client) {
@@ -28,64 +26,35 @@ export class ReentrantHolds {
   }
 
   /**
-   * Enters the owner's hold, and acquires the lock if there is none. Of several concurrent calls, one acquires and the
-   * others wait for its result.
+   * Enters the owner's hold, and acquires the lock if there is none. See {@link OwnerAcquisitions.run}.
    *
-   * @returns undefined if `acquire` returns undefined, or if `waits` is false and the owner is already waiting for the
-   *   lock
    * @throws LeaseLostError if the call would wait for the owner's lost hold; the signal's reason; the errors of `acquire`
    */
-  async enter(
+  enter(
     owner: unknown,
     signal: AbortSignal | undefined,
     waits: boolean,
     acquire: () => Promise<Lease | undefined>,
   ): Promise<Lease | undefined> {
-    while (this.#acquiring.has(owner)) {
-      if (this.#acquiring.get(owner) === true && !waits) return undefined;
-      await this.#waitForAcquisition(owner, signal);
-    }
-    const existing = this.#holds.get(owner);
-    if (existing?.isOwned === true) {
-      this.#wake(owner, "all");
-      existing.lease.assertHeld();
-      return existing.enter();
-    }
-    this.#acquiring.set(owner, waits);
-    let wakesAll = !waits;
-    try {
-      const lease = await acquire();
-      wakesAll = true;
-      if (lease === undefined) return lease;
-      const hold = new SharedHold(lease, this.#client?.session, () => {
-        if (this.#holds.get(owner) === hold) this.#holds.delete(owner);
-      });
-      this.#holds.set(owner, hold);
-      return hold.enter();
-    } finally {
-      this.#acquiring.delete(owner);
-      // After a failed wait the next call takes over. Waking all of them each time would cost quadratic time.
-      this.#wake(owner, wakesAll ? "all" : "first");
-    }
-  }
-
-  #wake(owner: unknown, count: "first" | "all"): void {
-    const followers = this.#followers.get(owner);
-    if (count === "all") followers?.wakeAll();
-    else followers?.wakeFirst();
-    this.#dropIfEmpty(owner);
-  }
-
-  /** Resolves when the call has to check the owner's hold again; rejects with the signal's reason. */
-  #waitForAcquisition(owner: unknown, signal: AbortSignal | undefined): Promise<void> {
-    const followers = this.#followers.get(owner) ?? new WaiterQueue();
-    const waiting = followers.wait(signal, () => this.#dropIfEmpty(owner));
-    if (followers.size > 0) this.#followers.set(owner, followers);
-    return waiting;
-  }
-
-  #dropIfEmpty(owner: unknown): void {
-    if (this.#followers.get(owner)?.size === 0) this.#followers.delete(owner);
+    return this.#acquisitions.run(owner, {
+      signal,
+      waits,
+      enter: () => {
+        const existing = this.#holds.get(owner);
+        if (existing?.isOwned !== true) return undefined;
+        existing.lease.assertHeld();
+        return existing.enter();
+      },
+      acquire: async () => {
+        const lease = await acquire();
+        if (lease === undefined) return lease;
+        const hold = new SharedHold(lease, this.#client?.session, () => {
+          if (this.#holds.get(owner) === hold) this.#holds.delete(owner);
+        });
+        this.#holds.set(owner, hold);
+        return hold.enter();
+      },
+    });
   }
 }
 
