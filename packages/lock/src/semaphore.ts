@@ -1,5 +1,7 @@
 import { type Client, InvalidArgumentError, type Lease, type Session } from "@quorate/core";
 import {
+  attemptWhenConnected,
+  batched,
   callOptionNames,
   checkOptions,
   defineCallOptions,
@@ -8,18 +10,24 @@ import {
   joinPath,
   type OptionNames,
   peek,
+  shareListing,
+  type TimeoutExtension,
 } from "@quorate/core/internal";
 import {
   acquireLease,
   type CallOptions,
   CompositeLease,
+  ignoreNoNode,
   NodeLease,
   type NodeLeaseOptions,
   retryAcrossSessions,
+  retryInSession,
   type WaitQueue,
 } from "@quorate/core/recipe";
 import { contenderData, type LockContender, readContenders } from "./contender.ts";
 import { Lock, type LockOptions, lockOptions, wasEvicted } from "./lock.ts";
+import type { AttemptOptions } from "./mutex/layers.ts";
+import { PermitRequest, waiterMarker, wantedByOthers } from "./semaphore/demand.ts";
 import { checkCount, checkLimit, type SharedLimit, withLimit, writeLimit } from "./semaphore/limit.ts";
 import { hasCapacity, type PermitCount, Permits, permitMarker } from "./semaphore/permits.ts";
 
@@ -47,8 +55,10 @@ const acquireOptions: OptionNames<SemaphoreAcquireOptions> = defineCallOptions({
 /**
  * A fair distributed counting semaphore. A request for few permits does not overtake an earlier request for many.
  *
- * A lease is lost if any one of its permits is lost, and its transactions check all of them. `tryAcquire()` also
- * returns undefined while another contender is taking its permits.
+ * A lease is lost if any one of its permits is lost, and its transactions check all of them.
+ *
+ * `tryAcquire()` for one permit succeeds if one is left after all that the waiters want. For several permits, it
+ * returns undefined while any other contender is in the wait queue.
  *
  * Contenders queue at `<path>/locks`. As soon as enough permits are free, the first contender creates one znode for
  * each permit under `<path>/leases`. This layout is compatible with Curator's `InterProcessSemaphoreV2`.
@@ -74,12 +84,15 @@ export class Semaphore extends Lock<SemaphoreAcquireOptions> {
     checkLimit(limit, path);
     this.#limit = limit;
     this.#data = withLimit(contenderData(id), limit, path);
-    this.#queue = { directory: joinPath(path, "locks"), marker: "lock-" };
+    this.#queue = { directory: joinPath(path, "locks"), marker: waiterMarker };
     this.#permitQueue = { directory: joinPath(path, "leases"), marker: permitMarker };
     this.#permits = new Permits(client, { directory: this.#permitQueue.directory, limit, data: this.#data });
   }
 
-  /** Returns one entry for each permit in use, oldest first. */
+  /**
+   * Returns one entry for each permit in use, oldest first. It can include permits that are not granted, so it can
+   * exceed the limit: those of concurrent tries for the last permit, and the one with which a Curator client waits.
+   */
   holders(options: CallOptions = {}): Promise<LockContender[]> {
     return readContenders(this.client, this.#permitQueue, options);
   }
@@ -107,10 +120,14 @@ export class Semaphore extends Lock<SemaphoreAcquireOptions> {
     await writeLimit(this.client, this.#limit.path, limit, options);
   }
 
-  protected override async take(options: SemaphoreAcquireOptions, signal: AbortSignal | undefined): Promise<Lease> {
+  protected override async take(
+    options: SemaphoreAcquireOptions,
+    signal: AbortSignal | undefined,
+    extension?: TimeoutExtension,
+  ): Promise<Lease> {
     const permits = this.#checkPermits(options);
     return retryAcrossSessions(this.client, signal, (session) =>
-      this.#attempt(session, permits, { signal, waits: true }),
+      this.#attempt(session, permits, { signal, waits: true, extension }),
     );
   }
 
@@ -119,7 +136,9 @@ export class Semaphore extends Lock<SemaphoreAcquireOptions> {
     signal: AbortSignal | undefined,
   ): Promise<Lease | undefined> {
     const permits = this.#checkPermits(options);
-    return this.#attempt(await this.client.whenConnected({ signal }), permits, { signal, waits: false });
+    return attemptWhenConnected(this.client, signal, (session) =>
+      this.#attempt(session, permits, { signal, waits: false }),
+    );
   }
 
   protected override get waitQueues(): readonly WaitQueue[] {
@@ -135,27 +154,56 @@ export class Semaphore extends Lock<SemaphoreAcquireOptions> {
     });
   }
 
+  #attempt(session: Session, permits: number, options: AttemptOptions): Promise<Lease | undefined> {
+    // Outside the queue, concurrent tries for several permits would interleave their creates, and could all fail.
+    const needsQueue = options.waits || permits > 1;
+    return PermitRequest.run(session, this.path, permits, (request) =>
+      needsQueue ? this.#takeInQueue(request, options) : this.#takeSparePermit(request, options.signal),
+    );
+  }
+
+  /** Takes one permit without queueing, if one is left after all that the waiters want. */
+  async #takeSparePermit(request: PermitRequest, signal: AbortSignal | undefined): Promise<Lease | undefined> {
+    const { session } = request;
+    // The sync makes the reads as recent as a create would.
+    const syncing = retryInSession(session, () => batched(session).sync(this.path, { quorum: true }), signal);
+    let counting!: Promise<PermitCount>;
+    let addUnlisted!: (listed: number) => number;
+    // A waiter creates its permits before it leaves the queue, so reading in this order cannot miss it.
+    const onListing = (): void => {
+      counting = this.#permits.count(session);
+      counting.catch(() => {});
+      addUnlisted = request.trackUnlisted();
+    };
+    const listing = retryInSession(session, () => shareListing(session, this.#queue.directory, onListing), signal);
+    const [waiters] = await Promise.all([ignoreNoNode(listing), syncing]);
+    const { names, limit } = await counting;
+    const reserved = wantedByOthers(session, waiters?.names ?? []) + request.wantedByEarlierCalls;
+    if (addUnlisted(names.length) + reserved >= limit) return undefined;
+    return await this.#takePermits(request, reserved, signal);
+  }
+
   /**
    * @returns undefined if too few permits are free and `waits` is false, or if another client deleted the contender's
    *   znode
    */
-  async #attempt(
-    session: Session,
-    permits: number,
-    { signal, waits }: { readonly signal: AbortSignal | undefined; readonly waits: boolean },
-  ): Promise<Lease | undefined> {
+  async #takeInQueue(request: PermitRequest, options: AttemptOptions): Promise<Lease | undefined> {
+    const { signal, waits, extension } = options;
+    const { session, permits } = request;
     let counting: Promise<PermitCount> | undefined;
     // To save a round trip, the permits are counted directly after the wait queue is listed. The count is only used if
-    // this contender is first in that listing, because no other contender can then take permits in the meantime.
+    // this contender is first in that listing.
     const onListing = (): void => {
       counting = this.#permits.count(session);
       counting.catch(() => {});
     };
     const queueLease = await acquireLease(session, this.#queue, {
       ...this.#leaseOptions,
+      name: request.waiterName,
       data: this.#data,
       signal,
       waits,
+      extension,
       onListing,
       onWait: () => {
         counting = undefined;
@@ -166,8 +214,9 @@ export class Semaphore extends Lock<SemaphoreAcquireOptions> {
       let isFree = counting !== undefined && hasCapacity(await counting, permits);
       for (;;) {
         if (!isFree && !waits) break;
-        if (!isFree) await this.#permits.waitForCapacity(session, permits, [signal, queueLease.signal]);
-        const leases = await this.#takePermits(session, permits, queueLease, signal);
+        if (!isFree) await this.#permits.waitForCapacity(request, [signal, queueLease.signal], extension);
+        peek(() => queueLease.assertHeld());
+        const leases = await this.#takePermits(request, 0, signal);
         if (leases !== undefined) {
           // The caller does not need to wait for this delete: it only unblocks the next contender.
           void queueLease[Symbol.asyncDispose]();
@@ -185,13 +234,12 @@ export class Semaphore extends Lock<SemaphoreAcquireOptions> {
   }
 
   async #takePermits(
-    session: Session,
-    permits: number,
-    queueLease: NodeLease,
+    request: PermitRequest,
+    reserved: number,
     signal: AbortSignal | undefined,
   ): Promise<Lease | undefined> {
-    peek(() => queueLease.assertHeld());
-    const taken = await this.#permits.take(session, permits, signal);
+    const { session } = request;
+    const taken = await request.whileCreating(() => this.#permits.take(request, reserved, signal));
     const leases = taken?.map(
       ({ path, stat }) =>
         new NodeLease({

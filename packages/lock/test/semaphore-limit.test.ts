@@ -139,7 +139,7 @@ describe("tryAcquire()", () => {
   });
 
   it("returns undefined after a disconnect with onSuspended: abort", async () => {
-    const trying = new Semaphore(a.client, "/s", { limit: 1, onSuspended: "abort" }).tryAcquire();
+    const trying = new Semaphore(a.client, "/s", { limit: 2, onSuspended: "abort" }).tryAcquire({ permits: 2 });
     await a.session.serve(2);
     await a.session.disconnect();
     await a.session.connect();
@@ -155,7 +155,7 @@ describe("tryAcquire()", () => {
   });
 
   it("rejects with SESSION_EXPIRED and creates no permit if the process pauses past the session's deadline", async () => {
-    const failing = rejection(fixed(a).tryAcquire());
+    const failing = rejection(fixed(a).tryAcquire({ permits: 2 }));
     await a.session.serve(2);
     const clock = vi.spyOn(performance, "now").mockReturnValue(performance.now() + 60_000);
     const error = await outcomeOf(a, failing).finally(() => clock.mockRestore());

@@ -1,6 +1,16 @@
 import { type Client, type Created, type Session, type Watch } from "@quorate/core";
-import { confirmSession, joinPath, LatestValue, linkSignals, nodeName, unlessAborted } from "@quorate/core/internal";
+import {
+  confirmSession,
+  joinPath,
+  LatestValue,
+  linkSignals,
+  nodeName,
+  sequenceLimits,
+  type TimeoutExtension,
+  unlessAborted,
+} from "@quorate/core/internal";
 import { deleteOwnNode, ignoreNoNode, retryInSession, sortContenders } from "@quorate/core/recipe";
+import type { PermitRequest } from "./demand.ts";
 import { readLimit, type SharedLimit } from "./limit.ts";
 
 /** Curator's marker for a permit, which precedes the sequence number. */
@@ -19,7 +29,10 @@ export interface PermitCount {
   readonly limit: number;
 }
 
-/** A semaphore's permits, one znode each. Only the first contender in the semaphore's wait queue creates them. */
+/**
+ * A semaphore's permits, one znode each. A permit is granted if it and all older ones fit the limit. The holder of the
+ * newest permit has therefore counted those of all other holders.
+ */
 export class Permits {
   readonly #client: Client;
   readonly #options: PermitsOptions;
@@ -42,18 +55,20 @@ export class Permits {
   /**
    * Waits until this many permits are free. Checks again whenever a permit is released or the limit changes.
    *
-   * @throws the reason of one of the signals; ServerError; the error that ended the session
+   * @param extension once it has started, the permits are checked one last time
+   * @throws the reason of one of the signals; TimeoutError; ServerError; the error that ended the session
    */
   async waitForCapacity(
-    session: Session,
-    permits: number,
+    { session, permits }: PermitRequest,
     signals: readonly (AbortSignal | undefined)[],
+    extension: TimeoutExtension | undefined,
   ): Promise<void> {
     const end = new AbortController();
     const changes = new LatestValue(0);
     const failures: unknown[] = [];
     const notify = (): void => changes.set(changes.value + 1);
     const unlink = linkSignals(end, ...signals);
+    if (extension !== undefined) extension.onStart = notify;
     for (const watch of this.#watches(end.signal)) {
       eachEvent(watch, notify).catch((error: unknown) => {
         failures.push(error);
@@ -65,6 +80,7 @@ export class Permits {
       for await (const _ of changes.follow(end.signal)) {
         if (failures.length > 0) throw failures[0];
         if (hasCapacity(await this.count(session), permits)) return;
+        extension?.throwIfStarted();
       }
       for (const signal of signals) signal?.throwIfAborted();
     } finally {
@@ -74,11 +90,16 @@ export class Permits {
   }
 
   /**
-   * Creates this many permits. After a failure it deletes all of them again.
+   * Creates the requested permits. After a failure it deletes all of them again.
    *
-   * @returns undefined if the limit was lowered or one of the permits was deleted in the meantime
+   * @param reserved how many permits must remain free for waiters
+   * @returns undefined if other calls were faster, the limit was lowered, or one of the permits was deleted
    */
-  async take(session: Session, permits: number, signal: AbortSignal | undefined): Promise<Created[] | undefined> {
+  async take(
+    { session, permits }: PermitRequest,
+    reserved: number,
+    signal: AbortSignal | undefined,
+  ): Promise<Created[] | undefined> {
     const { directory, data } = this.#options;
     const create = (): Promise<Created> =>
       session.create(joinPath(directory, permitMarker), data, {
@@ -98,7 +119,7 @@ export class Permits {
       const count =
         firstCount !== undefined && includesAll(firstCount, created) ? firstCount : await this.count(session);
       await confirmSession(session);
-      if (count.names.length <= count.limit && includesAll(count, created)) return created;
+      if (includesAll(count, created) && countUpTo(count, created) + reserved <= count.limit) return created;
     } catch (error) {
       await this.#release(session, created);
       throw error;
@@ -120,6 +141,13 @@ export class Permits {
 
 export function hasCapacity({ names, limit }: PermitCount, permits: number): boolean {
   return names.length + permits <= limit;
+}
+
+/** The number of permits that are not newer than these. All count if the sequence numbers no longer show the order. */
+function countUpTo({ names }: PermitCount, created: readonly Created[]): number {
+  const own = new Set(created.map(({ path }) => nodeName(path)));
+  const isExhausted = names.some((name) => name.endsWith(`-${sequenceLimits.max}`) || /--\d+$/.test(name));
+  return isExhausted ? names.length : names.findLastIndex((name) => own.has(name)) + 1;
 }
 
 function includesAll({ names }: PermitCount, created: readonly Created[]): boolean {
