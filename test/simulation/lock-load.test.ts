@@ -136,7 +136,9 @@ describe.for(Object.entries(kinds))("an overloaded %s", ([, kind]) => {
       await sleep(atMs);
       const held = await pick(locks)
         .acquire(1, { timeoutMs })
-        .catch((error: unknown) => void expect(error).toMatchObject({ code: "TIMEOUT" }));
+        .catch((error: unknown): undefined => {
+          expect(error).toMatchObject({ code: "TIMEOUT" });
+        });
       const elapsedMs = performance.now() - start;
       expect(elapsedMs).toBeLessThanOrEqual(atMs + timeoutMs + 502);
       if (held === undefined) return;

@@ -5,8 +5,9 @@ import { WaiterQueue } from "@quorate/core/internal";
 export interface OwnerCall<Held> {
   readonly signal: AbortSignal | undefined;
   readonly waits: boolean;
-  /** Returns another lease on the owner's hold, or undefined if the owner does not hold the lock. */
-  readonly enter: () => Promise<Held | undefined> | Held | undefined;
+  readonly isHeld: () => boolean;
+  /** Returns another lease on the owner's hold. */
+  readonly enter: () => Promise<Held | undefined> | Held;
   readonly acquire: () => Promise<Held | undefined>;
 }
 
@@ -38,18 +39,19 @@ export class OwnerAcquisitions {
       if (!waits && this.isWaiting(owner)) return undefined;
       await this.#waitForAcquisition(owner, signal);
     }
-    let wakesAll = true;
+    if (call.isHeld()) {
+      this.#wake(owner, "all");
+      return call.enter();
+    }
+    this.#acquiring.set(owner, waits);
+    let wakesAll = !waits;
     try {
-      const entered = call.enter();
-      if (entered !== undefined) return entered;
-      this.#acquiring.set(owner, waits);
-      // After a failed wait the next call takes over. Waking all of them each time would cost quadratic time.
-      wakesAll = !waits;
       const lease = await call.acquire();
       wakesAll = true;
       return lease;
     } finally {
       this.#acquiring.delete(owner);
+      // After a failed wait the next call takes over. Waking all of them each time would cost quadratic time.
       this.#wake(owner, wakesAll ? "all" : "first");
     }
   }

@@ -205,8 +205,8 @@ export abstract class ModeLock<Held extends Lease = Lease> extends Lock<ReadWrit
     const acquire = (): Promise<Held | undefined> => this.hold(session, options);
     // A try cannot deadlock, and a try to read succeeds beside the owner's other read.
     if (owner === undefined || (!waits && acquisitions.isWaiting(owner))) return acquire();
-    const enter = () => (holds.some((mode) => mode.of(owner) !== undefined) ? acquire() : undefined);
-    return acquisitions.run(owner, { signal, waits, enter, acquire });
+    const isHeld = (): boolean => holds.some((mode) => mode.of(owner) !== undefined);
+    return acquisitions.run(owner, { signal, waits, isHeld, enter: acquire, acquire });
   }
 
   protected override get waitQueues(): readonly WaitQueue[] {

@@ -39,9 +39,9 @@ export class ReentrantHolds {
     return this.#acquisitions.run(owner, {
       signal,
       waits,
+      isHeld: () => this.#holds.get(owner)?.isOwned === true,
       enter: () => {
-        const existing = this.#holds.get(owner);
-        if (existing?.isOwned !== true) return undefined;
+        const existing = this.#holds.get(owner) as SharedHold;
         existing.lease.assertHeld();
         return existing.enter();
       },
