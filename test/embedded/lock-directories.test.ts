@@ -31,7 +31,7 @@ const exclusiveLocks: Record<string, (client: Client) => Pick<Lock, "run" | "acq
   semaphore: (client) => new Semaphore(client, "/l", { limit: 1 }),
 };
 
-describe.each(Object.entries(exclusiveLocks))("a %s", (name, lockOf) => {
+describe.each(Object.entries(exclusiveLocks))("a %s", (kind, lockOf) => {
   test("rejects at a stuck sequence counter, leaves no znode, and works after the directory is deleted", async () => {
     const { server, client } = await start();
     server.setSequenceCounter("/l/locks", max);
@@ -39,7 +39,7 @@ describe.each(Object.entries(exclusiveLocks))("a %s", (name, lockOf) => {
     const results = await Promise.allSettled(Array.from({ length: 4 }, () => lockOf(client).acquire()));
     for (const result of results) expect(result).toMatchObject({ reason: { code: "SEQUENCE_EXHAUSTED" } });
     // A semaphore's try does not join the wait queue.
-    const method = name === "semaphore" ? "acquire" : "tryAcquire";
+    const method = kind === "semaphore" ? "acquire" : "tryAcquire";
     await expect(lockOf(client)[method]()).rejects.toThrow("delete /l/locks");
     expect(await client.ephemerals()).toEqual([]);
     await client.delete("/l/locks");

@@ -111,7 +111,8 @@ export {
 export { assertContendersFit } from "./recipe/wait-queue/admission.ts";
 export { sharePosition } from "./recipe/wait-queue/own-contenders.ts";
 export { checkSequence, nextSequence, sequenceLimits } from "./recipe/wait-queue/sequence-counter.ts";
-export { shareListing } from "./recipe/wait-queue/shared-listing.ts";
+export { listQueue } from "./recipe/wait-queue/shared-listing.ts";
+export type { Listing } from "./recipe/wait-queue/wait-queue.ts";
 export { isFresh, isSameWrite, readBase } from "./recipe/write-base.ts";
 export { type Backoff, type BackoffOptions, backoffMs, resolveBackoff, transientBackoffMs } from "./retry/backoff.ts";
 export { defaultContenderId, defaultParticipantId } from "./runtime/default-id.ts";

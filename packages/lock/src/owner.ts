@@ -1,6 +1,6 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { type Lease, LeaseLostError, type Session } from "@quorate/core";
-import { acquireWithin, isPromise, pause } from "@quorate/core/internal";
+import { acquireWithin, isPromise, pause, peek } from "@quorate/core/internal";
 import { type CallOptions } from "@quorate/core/recipe";
 import type { LockRunOptions } from "./lock.ts";
 
@@ -79,10 +79,16 @@ export class OwnerScope {
 
 /** Throws if the lease was lost. A release is not a loss: a callback may release or downgrade, and then acquire again. */
 function assertNotLost(lease: Lease | undefined): void {
+  if (lease !== undefined && !isReleased(lease)) lease.assertHeld();
+}
+
+/** Whether `release()` was called. The release may still be waiting for earlier calls on the lease. */
+export function isReleased(lease: Lease): boolean {
   try {
-    lease?.assertHeld();
+    peek(() => lease.assertHeld());
+    return false;
   } catch (error) {
-    if ((error as LeaseLostError).reason !== "released") throw error;
+    return (error as LeaseLostError).reason === "released";
   }
 }
 

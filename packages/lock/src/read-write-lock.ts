@@ -28,7 +28,7 @@ import {
 } from "@quorate/core/recipe";
 import { contenderData, type LockContender, readContenders } from "./contender.ts";
 import { Lock, type LockOptions, type LockRunOptions, lockOptions } from "./lock.ts";
-import { isLostWithZnode, OwnerScope, withOwner } from "./owner.ts";
+import { isLostWithZnode, isReleased, OwnerScope, withOwner } from "./owner.ts";
 import { OwnerAcquisitions } from "./owner-acquisitions.ts";
 
 /** A process that holds a read-write lock or waits for it. */
@@ -44,7 +44,8 @@ export interface ReadWriteContender extends LockContender {
  * `InterProcessReadWriteLock`.
  *
  * Both locks are reentrant for an owner: the `owner` option, or the callback of this lock's `run()` until it settles. A
- * writer may also acquire the read lock, and concurrent calls of one owner share the lock. A reader that tries to acquire the write lock gets an UpgradeRefusedError.
+ * writer may also acquire the read lock, and concurrent calls of one owner share the lock. A reader that tries to
+ * acquire the write lock gets an UpgradeRefusedError.
  *
  * @example
  * ```ts
@@ -202,10 +203,15 @@ export abstract class ModeLock<Held extends Lease = Lease> extends Lock<ReadWrit
   #attempt(session: Session, options: ModeAttemptOptions): Promise<Held | undefined> {
     const { owner, signal, waits } = options;
     const { acquisitions, holds } = this.#shared;
-    const acquire = (): Promise<Held | undefined> => this.hold(session, options);
-    // A try cannot deadlock, and a try to read succeeds beside the owner's other read.
+    const ownLeases = (): NodeLease[] => holds.flatMap((mode) => mode.of(owner)?.lease ?? []);
+    const acquire = (): Promise<Held | undefined> => {
+      // A hold that is being released cannot be shared, but the nested holds that delay its release can.
+      const releasing = ownLeases().find(isReleased)?.[Symbol.asyncDispose]();
+      return releasing?.then(() => this.#attempt(session, options)) ?? this.hold(session, options);
+    };
+    // A try cannot deadlock, so a try to read need not fail because the owner's other read is in flight.
     if (owner === undefined || (!waits && acquisitions.isWaiting(owner))) return acquire();
-    const isHeld = (): boolean => holds.some((mode) => mode.of(owner) !== undefined);
+    const isHeld = (): boolean => ownLeases().length > 0;
     return acquisitions.run(owner, { signal, waits, isHeld, enter: acquire, acquire });
   }
 

@@ -8,16 +8,15 @@ import {
   defineOptions,
   invalidArgument,
   joinPath,
+  listQueue,
   type OptionNames,
   peek,
-  shareListing,
   type TimeoutExtension,
 } from "@quorate/core/internal";
 import {
   acquireLease,
   type CallOptions,
   CompositeLease,
-  ignoreNoNode,
   NodeLease,
   type NodeLeaseOptions,
   retryAcrossSessions,
@@ -57,8 +56,8 @@ const acquireOptions: OptionNames<SemaphoreAcquireOptions> = defineCallOptions({
  *
  * A lease is lost if any one of its permits is lost, and its transactions check all of them.
  *
- * `tryAcquire()` for one permit succeeds if one is left after all that the waiters want. For several permits, it
- * returns undefined while any other contender is in the wait queue.
+ * `tryAcquire()` for one permit succeeds if more permits are free than the waiters want. A waiter that is just taking
+ * its permits can count twice. A try for several permits returns undefined while any other contender is in the queue.
  *
  * Contenders queue at `<path>/locks`. As soon as enough permits are free, the first contender creates one znode for
  * each permit under `<path>/leases`. This layout is compatible with Curator's `InterProcessSemaphoreV2`.
@@ -86,7 +85,7 @@ export class Semaphore extends Lock<SemaphoreAcquireOptions> {
     this.#data = withLimit(contenderData(id), limit, path);
     this.#queue = { directory: joinPath(path, "locks"), marker: waiterMarker };
     this.#permitQueue = { directory: joinPath(path, "leases"), marker: permitMarker };
-    this.#permits = new Permits(client, { directory: this.#permitQueue.directory, limit, data: this.#data });
+    this.#permits = new Permits(client, { queue: this.#permitQueue, limit, data: this.#data });
   }
 
   /**
@@ -162,7 +161,7 @@ export class Semaphore extends Lock<SemaphoreAcquireOptions> {
     );
   }
 
-  /** Takes one permit without queueing, if one is left after all that the waiters want. */
+  /** Takes one permit without queueing, if more are free than the waiters want. */
   async #takeSparePermit(request: PermitRequest, signal: AbortSignal | undefined): Promise<Lease | undefined> {
     const { session } = request;
     // The sync makes the reads as recent as a create would.
@@ -170,16 +169,14 @@ export class Semaphore extends Lock<SemaphoreAcquireOptions> {
     let counting!: Promise<PermitCount>;
     let addUnlisted!: (listed: number) => number;
     // A waiter creates its permits before it leaves the queue, so reading in this order cannot miss it.
-    const onListing = (): void => {
-      counting = this.#permits.count(session);
+    const listing = listQueue(session, this.#queue.directory, signal, () => {
+      counting = this.#permits.count(session, () => (addUnlisted = request.trackUnlisted()));
       counting.catch(() => {});
-      addUnlisted = request.trackUnlisted();
-    };
-    const listing = retryInSession(session, () => shareListing(session, this.#queue.directory, onListing), signal);
-    const [waiters] = await Promise.all([ignoreNoNode(listing), syncing]);
-    const { names, limit } = await counting;
-    const reserved = wantedByOthers(session, waiters?.names ?? []) + request.wantedByEarlierCalls;
-    if (addUnlisted(names.length) + reserved >= limit) return undefined;
+    });
+    const [waiters] = await Promise.all([listing, syncing]);
+    const { used, limit } = await counting;
+    const reserved = wantedByOthers(session, waiters.contendersOf(this.#queue)) + request.wantedByEarlierCalls;
+    if (addUnlisted(used) + reserved >= limit) return undefined;
     return await this.#takePermits(request, reserved, signal);
   }
 

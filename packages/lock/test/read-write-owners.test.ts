@@ -102,6 +102,14 @@ describe.each([
     expect([await outcomeOf(a, Promise.all(calls)), await summary()]).toEqual([[1, 2], "|"]);
   });
 
+  it("admit a third call that starts while the first lease is being released", async () => {
+    const [outer, inner] = [lock[first].acquire({ owner }), lock[second].acquire({ owner })];
+    await a.session.serve(2);
+    const releasing = (await outer).release();
+    await outcomeOf(a, Promise.all([releasing, inner, lock[second].acquire({ owner })]));
+    expect(await summary()).toBe(`${second[0]}${second[0]}|`);
+  });
+
   it("share the lock after the session has expired during the wait", async () => {
     const held = await outcomeOf(b, rival.write.acquire());
     const calls = await blocked(a, Promise.all([lock[first].acquire({ owner }), lock[second].acquire({ owner })]));

@@ -47,6 +47,11 @@ describe("Semaphore.tryAcquire() for one permit", () => {
     expect(a.session.log.filter((entry) => entry.startsWith("create"))).toHaveLength(10);
   });
 
+  it("shares its listings among concurrent calls", async () => {
+    expect(await grantedOf(a, 100, 100)).toBe(100);
+    expect(a.session.log.filter((entry) => entry.startsWith("getChildren"))).toHaveLength(3);
+  });
+
   it("leaves the permits that all waiters of another client want", async () => {
     await enqueue(10, [1, 1, 5]);
     expect(await grantedOf(a, 10, 5)).toBe(3);

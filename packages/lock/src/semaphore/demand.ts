@@ -6,7 +6,7 @@
  */
 import type { Session } from "@quorate/core";
 import { sessionLocal } from "@quorate/core/internal";
-import { sortContenders } from "@quorate/core/recipe";
+import type { Contender } from "@quorate/core/recipe";
 
 /** Curator's marker for a waiter, which precedes the sequence number. */
 export const waiterMarker = "lock-";
@@ -19,10 +19,10 @@ function sessionTag({ id }: Session): string {
 }
 
 /** The permits that other sessions wait for. Infinity if a waiter does not state them, as Curator's do not. */
-export function wantedByOthers(session: Session, names: readonly string[]): number {
+export function wantedByOthers(session: Session, waiters: readonly Contender[]): number {
   const ownTag = sessionTag(session);
   let wanted = 0;
-  for (const { name } of sortContenders(names, waiterMarker)) {
+  for (const { name } of waiters) {
     const [, tag, permits = Number.POSITIVE_INFINITY] = waiterName.exec(name) ?? [];
     if (tag !== ownTag) wanted += Number(permits);
   }

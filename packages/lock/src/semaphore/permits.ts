@@ -3,13 +3,15 @@ import {
   confirmSession,
   joinPath,
   LatestValue,
+  type Listing,
   linkSignals,
+  listQueue,
   nodeName,
   sequenceLimits,
   type TimeoutExtension,
   unlessAborted,
 } from "@quorate/core/internal";
-import { deleteOwnNode, ignoreNoNode, retryInSession, sortContenders } from "@quorate/core/recipe";
+import { deleteOwnNode, retryInSession, type WaitQueue } from "@quorate/core/recipe";
 import type { PermitRequest } from "./demand.ts";
 import { readLimit, type SharedLimit } from "./limit.ts";
 
@@ -17,7 +19,8 @@ import { readLimit, type SharedLimit } from "./limit.ts";
 export const permitMarker = "lease-";
 
 export interface PermitsOptions {
-  readonly directory: string;
+  /** The permits' directory and marker. */
+  readonly queue: WaitQueue;
   readonly limit: number | SharedLimit;
   /** The data of each permit's znode. */
   readonly data: string;
@@ -25,7 +28,8 @@ export interface PermitsOptions {
 
 /** The permits in use, and the limit as of the same time or later. */
 export interface PermitCount {
-  readonly names: readonly string[];
+  readonly listing: Listing;
+  readonly used: number;
   readonly limit: number;
 }
 
@@ -42,14 +46,20 @@ export class Permits {
     this.#options = options;
   }
 
-  /** Reads the permits and the limit. Both requests are sent synchronously. */
-  async count(session: Session): Promise<PermitCount> {
-    const { directory, limit } = this.#options;
-    const [names = [], currentLimit] = await Promise.all([
-      ignoreNoNode(retryInSession(session, () => session.children(directory))),
-      readLimit(session, limit),
-    ]);
-    return { names: sortContenders(names, permitMarker).map(({ name }) => name), limit: currentLimit };
+  /**
+   * Reads the permits and then the limit. The calls of one tick share the listing.
+   *
+   * @param onSent called when the listing is sent
+   */
+  async count(session: Session, onSent?: () => void): Promise<PermitCount> {
+    const { queue, limit } = this.#options;
+    let readingLimit!: Promise<number>;
+    const listing = await listQueue(session, queue.directory, undefined, () => {
+      readingLimit = readLimit(session, limit);
+      readingLimit.catch(() => {});
+      onSent?.();
+    });
+    return { listing, used: listing.contendersOf(queue).length, limit: await readingLimit };
   }
 
   /**
@@ -100,9 +110,9 @@ export class Permits {
     reserved: number,
     signal: AbortSignal | undefined,
   ): Promise<Created[] | undefined> {
-    const { directory, data } = this.#options;
+    const { queue, data } = this.#options;
     const create = (): Promise<Created> =>
-      session.create(joinPath(directory, permitMarker), data, {
+      session.create(joinPath(queue.directory, queue.marker), data, {
         mode: "ephemeral-sequential",
         protected: true,
         parents: "container",
@@ -117,9 +127,11 @@ export class Permits {
       const firstCount = await counting;
       // The first count misses a permit whose create was retried, because of missing parents or a lost response.
       const count =
-        firstCount !== undefined && includesAll(firstCount, created) ? firstCount : await this.count(session);
+        firstCount !== undefined && this.#countUpTo(firstCount, created) < Infinity
+          ? firstCount
+          : await this.count(session);
       await confirmSession(session);
-      if (includesAll(count, created) && countUpTo(count, created) + reserved <= count.limit) return created;
+      if (this.#countUpTo(count, created) + reserved <= count.limit) return created;
     } catch (error) {
       await this.#release(session, created);
       throw error;
@@ -128,9 +140,19 @@ export class Permits {
     return undefined;
   }
 
+  /** The number of permits that are not newer than these; Infinity if one of these is not listed. */
+  #countUpTo({ listing, used }: PermitCount, created: readonly Created[]): number {
+    const { queue } = this.#options;
+    const indexOf = ({ path }: Created): number => listing.indexOf(nodeName(path), queue) ?? Infinity;
+    const count = created.reduce((newest, permit) => Math.max(newest, indexOf(permit)), 0) + 1;
+    // At the end of the counter's range, the numbers no longer show the order, so all permits count.
+    const { sequence = 0 } = listing.contendersOf(queue).at(-1) ?? {};
+    return sequence < 0 || sequence === sequenceLimits.max ? Math.max(count, used) : count;
+  }
+
   *#watches(signal: AbortSignal): Generator<Watch> {
-    const { directory, limit } = this.#options;
-    yield this.#client.watch(directory, { mode: "children", signal });
+    const { queue, limit } = this.#options;
+    yield this.#client.watch(queue.directory, { mode: "children", signal });
     if (typeof limit !== "number") yield this.#client.watch(limit.path, { signal });
   }
 
@@ -139,20 +161,8 @@ export class Permits {
   }
 }
 
-export function hasCapacity({ names, limit }: PermitCount, permits: number): boolean {
-  return names.length + permits <= limit;
-}
-
-/** The number of permits that are not newer than these. All count if the sequence numbers no longer show the order. */
-function countUpTo({ names }: PermitCount, created: readonly Created[]): number {
-  const own = new Set(created.map(({ path }) => nodeName(path)));
-  const isExhausted = names.some((name) => name.endsWith(`-${sequenceLimits.max}`) || /--\d+$/.test(name));
-  return isExhausted ? names.length : names.findLastIndex((name) => own.has(name)) + 1;
-}
-
-function includesAll({ names }: PermitCount, created: readonly Created[]): boolean {
-  const listed = new Set(names);
-  return created.every(({ path }) => listed.has(nodeName(path)));
+export function hasCapacity({ used, limit }: PermitCount, permits: number): boolean {
+  return used + permits <= limit;
 }
 
 async function eachEvent(watch: Watch, listener: () => void): Promise<void> {

@@ -130,8 +130,9 @@ export async function acquireLease(
     options.onFirst?.(node.names);
     if (isSessionConfirmed(session)) return leaseOf(node, options, undefined);
   } else {
-    // With only the holder ahead, there is no queue that could collapse.
-    if (extension !== undefined && node.names.length !== 2) extension.isEnabled = true;
+    // A lone waiter cannot be overloading the lock. `names` is empty if the queue is too long to list.
+    const isOnlyWaiter = node.names.length === 2;
+    if (extension !== undefined && !isOnlyWaiter) extension.isEnabled = true;
     node.names = [];
     options.onWait?.(node);
     if (options.waits === false) {

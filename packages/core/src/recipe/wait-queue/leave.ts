@@ -18,7 +18,7 @@ const missing: Position = { kind: "missing" };
 
 /**
  * The directories in which a contender of the session is running `deleteWhileBlocked()`. One at a time is enough, because
- * the others are usually younger. Each attempt costs a listing, so a mass timeout would otherwise take quadratic time.
+ * the others are usually younger. Each attempt costs a listing, which calls that time out together must not all pay.
  */
 const leavingOf = sessionLocal(() => new Set<string>());
 

@@ -36,10 +36,14 @@ export function shareListing(session: Session, directory: string, onSent?: () =>
 }
 
 /** Like `shareListing()`, but retries transient errors, and treats a missing directory as empty. */
-export async function listQueue(session: Session, directory: string, signal?: AbortSignal): Promise<Listing> {
-  return (
-    (await ignoreNoNode(retryInSession(session, () => shareListing(session, directory), signal))) ?? emptyListing()
-  );
+export async function listQueue(
+  session: Session,
+  directory: string,
+  signal?: AbortSignal,
+  onSent?: () => void,
+): Promise<Listing> {
+  const list = (): Promise<Listing> => shareListing(session, directory, onSent);
+  return (await ignoreNoNode(retryInSession(session, list, signal))) ?? emptyListing();
 }
 
 export function emptyListing(): Listing {

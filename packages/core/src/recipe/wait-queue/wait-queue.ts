@@ -77,6 +77,16 @@ export class Listing {
     this.names = names;
   }
 
+  /** The queue's contenders, oldest first. */
+  contendersOf(queue: WaitQueue): readonly Contender[] {
+    return this.#sorted(queue).contenders;
+  }
+
+  /** The number of contenders ahead of this one; undefined if it is not listed. */
+  indexOf(name: string, queue: WaitQueue): number | undefined {
+    return this.#sorted(queue).indexes.get(name);
+  }
+
   positionOf(name: string, queue: WaitQueue): Position {
     // Most locks are uncontended, so there is nothing to sort.
     if (this.names.length === 1 && this.names[0] === name) return firstPosition;
