@@ -127,6 +127,8 @@ export class EphemeralNode implements AsyncDisposable {
    * timeout or abort does not cancel the update: it is applied as soon as there is a connection and a node. While a
    * newer process owns the path, the call resolves without writing, unless the node is ephemeral.
    *
+   * Overlapping calls can be merged into one write of the latest data. They then all resolve, or all reject.
+   *
    * @throws InvalidArgumentError; TooLargeError or NoAuthError, in which case the data is discarded; TimeoutError;
    *   AbortedError; ClosedError
    */
@@ -139,7 +141,7 @@ export class EphemeralNode implements AsyncDisposable {
     const revision = this.#keeper.update(data);
     const written = await withDeadline(options, context, ({ signal }) => this.#keeper.whenWritten(revision, signal));
     if (written === undefined) throw closed();
-    if (written.revision === revision && written.error !== undefined) throw written.error;
+    if (written.error !== undefined) throw written.error;
   }
 
   /**

@@ -4,9 +4,14 @@ import { decodeInstance, enabledFieldOf, encodeInstance, entryWithEnabled } from
 import { isOutOfService } from "../entry/java-payload.ts";
 import type { ServiceInstance } from "../entry/service-instance.ts";
 
-interface Revision {
-  /** The instance as it was encoded. */
-  readonly instance: ServiceInstance;
+/** The details that the application has set. */
+export interface Registered<Payload = unknown> {
+  /** The instance as it was encoded. The adapter has the current `enabled`. */
+  readonly instance: ServiceInstance<Payload>;
+  readonly hasDefaultAddress: boolean;
+}
+
+interface Revision extends Registered {
   /**
    * Shared by all revisions since the application last set `enabled`. An operator changes the setting of the stored
    * revision, and so that of pending updates, except for those that set `enabled` themselves.
@@ -43,14 +48,18 @@ export class EntryAdapter implements DataAdapter {
    * @param previous the node's data, if the new data inherits `enabled` from it
    * @throws InvalidArgumentError
    */
-  encode(instance: ServiceInstance, op: "register" | "update", previous?: Data): Data {
+  encode({ instance, hasDefaultAddress }: Registered, op: "register" | "update", previous?: Data): Data {
     const { enabled, payload } = instance;
     const data = Buffer.from(encodeInstance(instance, this.#options.springCloud, op));
     const setting = previous === undefined ? { enabled } : this.#revisionOf(previous).setting;
-    this.#revisions.set(data, { instance, setting });
+    this.#revisions.set(data, { instance, hasDefaultAddress, setting });
     // With `springCloud`, the fields of a payload become its metadata.
     this.#hasOwnStatus ||= isOutOfService(payload) || isOutOfService({ metadata: payload });
     return data;
+  }
+
+  registeredIn(data: Data): Registered {
+    return this.#revisionOf(data);
   }
 
   isEnabled(data: Data): boolean {

@@ -24,7 +24,7 @@ import { type ServiceInstance, type ServiceType, serviceTypes, type UriSpec } fr
 import { parseUriSpec } from "../entry/uri.ts";
 import { disabledIfDraining, untilDisabled } from "./draining.ts";
 import { DubboGuard } from "./dubbo-guard.ts";
-import { EntryAdapter } from "./entry-adapter.ts";
+import { EntryAdapter, type Registered } from "./entry-adapter.ts";
 
 const modes: Record<ServiceType, KeepMode> = {
   DYNAMIC: "ephemeral",
@@ -47,26 +47,20 @@ export class Registration<Payload = unknown> implements AsyncDisposable {
   readonly #options: RegisterOptions<Payload>;
   readonly #onClose: (registration: Registration<Payload>) => void;
   readonly #leaveDrain: () => void;
-  /** The details that the application has set. The adapter has the current `enabled`. */
-  #instance: ServiceInstance<Payload>;
-  #hasDefaultAddress: boolean;
 
   private constructor(
     client: Client,
     node: EphemeralNode,
     adapter: EntryAdapter,
-    instance: ServiceInstance<Payload>,
     options: RegisterOptions<Payload>,
     onClose: (registration: Registration<Payload>) => void,
   ) {
     this.#client = client;
     this.#node = node;
     this.#adapter = adapter;
-    this.#instance = instance;
     this.#options = options;
-    this.#hasDefaultAddress = options.address === undefined;
     this.#onClose = onClose;
-    this.#leaveDrain = drainOf(client).addRegistration(`registration ${instance.path}`, () =>
+    this.#leaveDrain = drainOf(client).addRegistration(`registration ${this.#instance.path}`, () =>
       untilDisabled(node, this.update({ enabled: false })),
     );
   }
@@ -86,7 +80,7 @@ export class Registration<Payload = unknown> implements AsyncDisposable {
       if (registration !== undefined) registration.#refreshAddress();
     };
     const adapter = new EntryAdapter(client, { springCloud, guard, beforeCreate });
-    const entry = adapter.encode(instance, "register");
+    const entry = adapter.encode({ instance, hasDefaultAddress: options.address === undefined }, "register");
     const keepOptions = {
       mode: modes[instance.serviceType],
       signal,
@@ -99,7 +93,7 @@ export class Registration<Payload = unknown> implements AsyncDisposable {
     const untrack = drainOf(client).trackRegistering(`registration ${instance.path}`);
     try {
       const node = await (guard === undefined ? keep() : guard.admit(signal, keep));
-      registration = new Registration(client, node, adapter, instance, options, onClose);
+      registration = new Registration(client, node, adapter, options, onClose);
       return registration;
     } finally {
       untrack();
@@ -151,6 +145,9 @@ export class Registration<Payload = unknown> implements AsyncDisposable {
    * or `PERMANENT` entry, the call resolves without writing. While one owns a `DYNAMIC` entry, the call waits until the
    * path is free. Passing `enabled` overrides an operator's change. After `client.drain()`, the instance stays disabled.
    *
+   * Overlapping calls can be merged into one write. They then all resolve, or all reject. A call includes the details
+   * of all earlier calls that have not been rejected yet, even if their write is in flight and is rejected later.
+   *
    * @throws InvalidArgumentError; InvalidEntryError if the payload fails validation; TooLargeError or NoAuthError, in
    *   which case the entry is unchanged; TimeoutError; AbortedError; ClosedError
    */
@@ -170,19 +167,9 @@ export class Registration<Payload = unknown> implements AsyncDisposable {
     }
     // `{ ...registration.instance, payload }` must not undo an operator's drain that has not been read yet.
     const keepsEnabled = details.enabled === undefined || ("id" in details && changed.enabled && enabled);
-    const entry = this.#adapter.encode(changed, "update", keepsEnabled ? this.#node.data : undefined);
-    const hadDefaultAddress = this.#hasDefaultAddress;
-    this.#instance = changed;
-    this.#hasDefaultAddress &&= details.address === undefined;
-    try {
-      await this.#node.set(entry, options);
-    } catch (error) {
-      if (this.#instance === changed && this.#node.data !== entry) {
-        this.#instance = before;
-        this.#hasDefaultAddress = hadDefaultAddress;
-      }
-      throw error;
-    }
+    const hasDefaultAddress = this.#registered.hasDefaultAddress && details.address === undefined;
+    const previous = keepsEnabled ? this.#node.data : undefined;
+    await this.#node.set(this.#adapter.encode({ instance: changed, hasDefaultAddress }, "update", previous), options);
   }
 
   /**
@@ -210,13 +197,22 @@ export class Registration<Payload = unknown> implements AsyncDisposable {
     return this.close();
   }
 
+  /** Derived from the node's data, which reverts to the last stored entry when a write is rejected. */
+  get #registered(): Registered<Payload> {
+    return this.#adapter.registeredIn(this.#node.data) as Registered<Payload>;
+  }
+
+  get #instance(): ServiceInstance<Payload> {
+    return this.#registered.instance;
+  }
+
   /** Runs before each create, which then writes the new address. The keeper logs and retries a create that fails. */
   #refreshAddress(): void {
-    if (!this.#hasDefaultAddress) return;
+    if (!this.#registered.hasDefaultAddress) return;
     const address = localAddress(this.#client, this.#instance.address);
     if (address === this.#instance.address) return;
-    this.#instance = { ...this.#instance, address };
-    this.#node.set(this.#adapter.encode(this.#instance, "update", this.#node.data)).catch(() => {});
+    const registered = { instance: { ...this.#instance, address }, hasDefaultAddress: true };
+    this.#node.set(this.#adapter.encode(registered, "update", this.#node.data)).catch(() => {});
   }
 }
 
