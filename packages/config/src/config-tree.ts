@@ -105,8 +105,8 @@ export class ConfigTree<Value = TreeValue> extends ConfigReader<Value, TreeOrigi
    *
    * @param path one root, or several from the lowest layer to the highest, such as global, service, instance. A missing
    *   root is skipped.
-   * @throws as `ConfigWatcher.open()`; without `timeoutMs`, `signal` or a snapshot, also TimeoutError if changes
-   *   prevent a consistent read for 5 s
+   * @throws as `ConfigWatcher.open()`; without `timeoutMs`, `signal` or a snapshot, also TimeoutError if one
+   *   znode or lock keeps changing for 5 s and the tree cannot be read consistently during that time
    */
   static open<Schema extends StandardSchemaV1>(
     client: Client,

@@ -4,7 +4,6 @@ import {
   clampDelay,
   type DecodeResult,
   ErrorCode,
-  elapsedSince,
   formatInvalid,
   type Invalid,
   LatestValue,
@@ -20,11 +19,12 @@ import {
 } from "@quorate/core/internal";
 import { type CallOptions } from "@quorate/core/recipe";
 import { ConfigInvalidError, type ConfigSnapshotError } from "../errors.ts";
+import { BusyDetector } from "./busy-detector.ts";
 import { type ConfigEvents, type InvalidConfig, Listeners } from "./events.ts";
 import { LatestDecoder } from "./latest-decoder.ts";
 import { RoundingWarner } from "./rounding-warner.ts";
 import { type Binding, type Snapshot, SnapshotFile, type SnapshotNode } from "./snapshot.ts";
-import { maxLagMs, Staleness } from "./staleness.ts";
+import { Staleness } from "./staleness.ts";
 import { type ConfigState, type Origin, type Published, publishable } from "./state.ts";
 
 /** Defines how one kind of configuration is derived from its caches. */
@@ -43,10 +43,6 @@ export interface LiveConfigOptions<Value, From extends Origin> {
   /** The value while ZooKeeper has none. */
   readonly fallback: { readonly value: Value; readonly from: From } | undefined;
 }
-
-/** Without `timeoutMs` or `signal`, `open()` rejects after this many periods of `maxLagMs` without a consistent read. */
-const maxBusyPeriods = 5;
-const busyWarningIntervalMs = 30_000;
 
 /** The state that is needed only until the first value is published. */
 interface Opening<Version> {
@@ -78,12 +74,10 @@ export class LiveConfig<Value, From extends Origin & { readonly version?: number
   readonly #stop = new AbortController();
   readonly #changes = new LatestValue(0);
   readonly #staleness: Staleness;
+  readonly #busy: BusyDetector;
   readonly #decoder = new LatestDecoder<Value, From>((state, result) => this.#handleResult(state, result));
   #opening: Opening<Published<Value, From>> | undefined;
   #caches: readonly (NodeCache | TreeCache)[] | undefined;
-  /** Set during the wait for a consistent read. `counts` has the events of each path in the current period. */
-  #busy: { readonly periods: number; readonly since: number; readonly counts: Map<string, number> } | undefined;
-  #nextBusyWarningAt = 0;
   #watching: Promise<void> = Promise.resolve();
   #failure: Error | undefined;
   #isEnded = false;
@@ -91,6 +85,7 @@ export class LiveConfig<Value, From extends Origin & { readonly version?: number
   constructor(options: LiveConfigOptions<Value, From>) {
     this.#options = options;
     this.#staleness = new Staleness(options.client);
+    this.#busy = new BusyDetector(options.client.logger, this.#path);
     this.events = new Listeners(options.client.logger);
     const { snapshotFile } = options;
     const binding = { ...options.binding, chroot: chrootOf(options.client) };
@@ -229,7 +224,7 @@ export class LiveConfig<Value, From extends Origin & { readonly version?: number
       const options = {
         signal: this.#stop.signal,
         [onStaleChange]: () => this.#staleChanged(),
-        [onWatchEvent]: (path: string) => this.#countEvent(path),
+        [onWatchEvent]: (path: string) => this.#handleEvent(path),
       };
       const caches = await this.#options.openCaches(options);
       this.#caches = caches;
@@ -255,34 +250,20 @@ export class LiveConfig<Value, From extends Origin & { readonly version?: number
 
   async #enqueueWhenSettled(caches: readonly (NodeCache | TreeCache)[]): Promise<void> {
     for await (const _ of this.#changes.follow(this.#stop.signal)) {
-      this.#busy = { periods: 0, since: timers.performance.now(), counts: new Map() };
+      this.#busy.start();
       await allSettled(caches);
+      this.#busy.stop();
       if (this.#isEnded) return;
-      this.#busy = undefined;
       this.#staleness.setBehind(false);
       this.#enqueueState();
     }
   }
 
-  /**
-   * Reports a znode whose changes prevent a consistent read. Only an event ends a period, so an outage or a freeze of any
-   * length counts as one period at most, and `open()` continues to wait.
-   */
-  #countEvent(path: string): void {
-    if (this.#busy === undefined) return;
-    const { periods, since, counts } = this.#busy;
-    counts.set(path, (counts.get(path) ?? 0) + 1);
-    if (elapsedSince(since) < maxLagMs) return;
-    this.#busy = { periods: periods + 1, since: timers.performance.now(), counts: new Map() };
-    const [busiest] = [...counts].reduce((most, next) => (next[1] > most[1] ? next : most));
-    const reason = `the tree changes too often for a consistent read, for example at ${busiest}`;
-    if (periods === 0 && since >= this.#nextBusyWarningAt) {
-      this.#nextBusyWarningAt = since + busyWarningIntervalMs;
-      this.#options.client.logger.warn(`config ${this.#path} is stale: ${reason}`);
-    }
-    if (this.#opening === undefined) return;
-    this.#opening.waitReason = reason;
-    if (this.#opening.hasOwnLimit || this.#busy.periods < maxBusyPeriods) return;
+  #handleEvent(path: string): void {
+    const delay = this.#busy.record(path);
+    if (delay === undefined || this.#opening === undefined) return;
+    this.#opening.waitReason = delay.reason;
+    if (this.#opening.hasOwnLimit || !delay.isOverdue) return;
     this.#opening.settle?.reject(new TimeoutError(`open ${this.#path} timed out`, { op: "open", path: this.#path }));
   }
 

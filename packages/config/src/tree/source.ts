@@ -174,7 +174,8 @@ function keyOf(nodes: readonly Node[]): string {
 }
 
 /** Requires the UUID that lock clients put first, because a setting may have a name such as `lease-1700000000`. */
-const contenderPath = /\/(?:_c_)?[\da-f-]{32,}(?:lock-|lease-|(?:p-?\d+-)?latch-|__(?:READ|WRIT|r?lock)__)[\d-]+$/;
+export const contenderPath: RegExp =
+  /\/(?:_c_)?[\da-f-]{32,}(?:lock-|lease-|(?:p-?\d+-)?latch-|__(?:READ|WRIT|r?lock)__)[\d-]+$/;
 
 /** False for ZooKeeper's own znodes, histories and contenders, which are not part of a configuration. */
 export function isConfig(root: string, path: string): boolean {
