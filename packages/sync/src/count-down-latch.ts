@@ -59,8 +59,9 @@ const countDownOptions: OptionNames<CountDownOptions> = defineCallOptions({ id: 
 
 export interface CountDown {
   /**
-   * The remaining count just after this call. 0 means that the latch is open. If the client loses its read permission
-   * during the call, it omits concurrent count-downs.
+   * The remaining count, read after this call has counted. 0 means that the latch is open. The read includes concurrent
+   * count-downs, so several calls can each return 0. It omits them if the client loses its read permission during the
+   * call.
    */
   readonly count: number;
   /** Whether this id had already been counted, in which case this call changed nothing. */
@@ -129,6 +130,8 @@ export class CountDownLatch {
    * Counts down exactly once, even if responses are lost: it retries after transient errors and session expiry until a
    * server confirms the write. Counting down an open latch has no effect. After a timeout or an abort the call may
    * still have counted; pass an `id` to retry safely.
+   *
+   * Several overlapping calls can each return a `count` of 0, so that result does not identify the last caller.
    *
    * @throws CountMismatchError; InvalidArgumentError; TimeoutError, AbortedError; ServerError; ClosedError;
    *   ConnectionLossError with `outcome: "unknown"` if a response was lost and the latch was reset in the meantime
