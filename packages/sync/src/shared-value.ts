@@ -97,7 +97,7 @@ export class SharedValue<Value = unknown, Input = Value> {
    * Replaces the value, even if the stored one is invalid or missing. Creates the znode and its parents if they are
    * missing. Takes two round trips. After a lost response, a call without `version` succeeds if the znode holds the
    * value, whichever client wrote it; `outcome: "unknown"` means that other clients have written since. Without
-   * `version`, it also replaces the value of a recreated znode.
+   * `version`, it also replaces the value of a recreated znode. The `set()` calls of one instance apply in call order.
    *
    * @returns the value as readers will decode it
    * @throws SharedValueInvalidError, before anything is written; BadVersionError if `version` is not the current
@@ -112,16 +112,16 @@ export class SharedValue<Value = unknown, Input = Value> {
     let known = this.#returned;
     const matches = (node: Znode | undefined): boolean =>
       version === undefined || (stampOf(node).version === version && !isReused(stampOf(node), known));
-    return this.#typed.change("set", { signal, timeoutMs }, async (write, inner, conflicts) => {
-      const { data, value: stored } = await this.#typed.encode(value, "set");
+    return this.#typed.set(value, { signal, timeoutMs }, async (encoded, write, inner, conflicts) => {
       let base = conflicts === 0 ? await this.#read(inner) : await this.#newest(inner);
       // The connected server may lag behind the one that returned the version.
       if (!matches(base)) base = await this.#newest(inner);
       if (!matches(base)) throw new BadVersionError(ErrorCode.BAD_VERSION, context);
       known = stampOf(base);
       const isUnconditional = version === undefined;
-      const stat = await write(base, data, { isIdempotent: isUnconditional, isUnconditional });
-      return stat && this.#returning(versionOf(stored, { stat }));
+      await this.#typed.assertKeepsEntries(base, value, encoded, "set");
+      const stat = await write(base, encoded.data, { isIdempotent: isUnconditional, isUnconditional });
+      return stat && this.#returning(versionOf(encoded.value, { stat }));
     });
   }
 
@@ -141,11 +141,13 @@ export class SharedValue<Value = unknown, Input = Value> {
           path: this.path,
         });
       }
-      const { data, value } = await this.#typed.encode(next, op);
+      const encoded = await this.#typed.encode(next, op);
+      const { data, value } = encoded;
       const base = await this.#newest(inner);
       const { version, mzxid } = stampOf(base);
       if (mzxid !== seen.mzxid || version !== seen.version)
         return { swapped: false, current: await this.#stateOf(base, op) };
+      await this.#typed.assertKeepsEntries(base, next, encoded, op);
       const stat = await write(base, data);
       return stat && { swapped: true, current: this.#returning(versionOf(value, { stat })) };
     });
@@ -154,7 +156,8 @@ export class SharedValue<Value = unknown, Input = Value> {
   /**
    * Updates the value atomically. `change` receives a copy of the current value, and either mutates it or returns a
    * replacement. It must have no side effects, because it runs again, after a random backoff, whenever there is a
-   * version conflict. An unchanged value is not written.
+   * version conflict. An unchanged value is not written. Otherwise the schema's whole output is, so keys that the
+   * schema strips are lost.
    *
    * Use braces in `(draft) => { draft.size = 8; }`. The call rejects if `change` mutates an object or an array, and
    * then returns a part of it, or another kind of value except `null`.
@@ -175,7 +178,9 @@ export class SharedValue<Value = unknown, Input = Value> {
       const before = await this.#versionIn(base, op);
       const { value: draft } = await this.#versionIn(base, op);
       const next = await this.#typed.applyUpdate(base, draft, change, { keepsKind: false });
-      const { data, value } = await this.#typed.encode(next, op);
+      const encoded = await this.#typed.encode(next, op);
+      const { data, value } = encoded;
+      await this.#typed.assertKeepsEntries(base, next, encoded, op, before.value);
       this.#assertNotRounded(base, data);
       if (isStoredIn(base, this.#typed.format.packedLike(base?.data, data)))
         return { before, after: this.#returning(before) };

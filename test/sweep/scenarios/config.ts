@@ -41,6 +41,10 @@ export const configScenarios: readonly Scenario[] = [
           (call) => config.history(call),
           (versions) => expect(versions.map(({ value }) => value)).toContain(`${round}+`),
         );
+        await writes(
+          (call) => config.edit((text) => `${text}+`, call),
+          async () => ((await textAt(other, path)) ?? "").length - 2,
+        );
         await writes((call) => config.rollback(first, call), stores(`${round}`));
         expect(await writes((call) => restoreConfigVersion(client, path, call))).toBe(true);
       },

@@ -71,3 +71,6 @@ export class EditError extends Error {
     this.path = path;
   }
 }
+
+/** The stored form of a change is unknown. `set()` is not a remedy: it would lose the data that the draft lacks. */
+export class UnknownFormError extends EditError {}

@@ -4,7 +4,7 @@ import type { CodecName } from "../../src/codecs.ts";
 import { loadCodec } from "../../src/codecs.ts";
 import { ConfigInvalidError } from "../../src/errors.ts";
 import { ConfigFormat } from "../../src/instances.ts";
-import { planUpdate } from "../../src/watcher/plan-update.ts";
+import { planEdit, planUpdate } from "../../src/watcher/plan-update.ts";
 
 // oxlint-disable-next-line typescript/no-explicit-any -- the tests mutate documents of any shape
 export type Change = (draft: any) => unknown;
@@ -14,16 +14,26 @@ export async function updated(...given: Parameters<typeof updatedBytes>): Promis
   return (await updatedBytes(...given))?.toString();
 }
 
+/** The document that `edit()` would write; undefined if it would write nothing. */
+export function edited(codec: CodecName, data: string, change: Change, schema: Schema): Promise<string | undefined> {
+  return updated(codec, data, change, schema, "edit");
+}
+
 export async function updatedBytes(
   codec: CodecName,
   data: string | Uint8Array,
   change: Change,
   schema?: Schema,
+  op: "update" | "edit" = "update",
 ): Promise<Buffer | undefined> {
   const loaded = await loadCodec(codec, { op: "open", path: "/a" });
-  const format = new ConfigFormat<unknown>(loaded, schema);
-  const typed = new TypedValue(undefined as never, "/a", { format, InvalidError: ConfigInvalidError });
-  const stat = { version: 3 } as never;
-  const planned = await planUpdate(typed, loaded.syntax, { data: Buffer.from(data), stat }, change);
+  const [typed, untyped] = [schema, undefined].map((each) => {
+    const format = new ConfigFormat<unknown>(loaded, each);
+    return new TypedValue(undefined as never, "/a", { format, InvalidError: ConfigInvalidError });
+  }) as [TypedValue<unknown, ConfigInvalidError>, TypedValue<unknown, ConfigInvalidError>];
+  const node = { data: Buffer.from(data), stat: { version: 3 } as never };
+  const planned = await (op === "edit"
+    ? planEdit(typed, untyped, loaded.syntax, node, change)
+    : planUpdate(typed, loaded.syntax, node, change));
   return planned.kind === "write" ? Buffer.from(planned.written.data) : undefined;
 }

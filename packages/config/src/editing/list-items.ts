@@ -1,0 +1,102 @@
+import { isReference } from "../values.ts";
+import type { Path } from "./editor.ts";
+import { UnknownFormError } from "./exact-numbers.ts";
+import { isMap, member, partnersOf } from "./same.ts";
+import { groupBy, hidesData, type Source } from "./sources.ts";
+
+const replacedItem =
+  "is a new object in the place of an item that has stripped keys or a redacting instance, and may or may not be meant to keep them";
+
+/**
+ * Finds the old item that each item of a changed list continues: the same object, or else the one with its identifier,
+ * or else the one in whose place it stands.
+ *
+ * @returns undefined for an item that is new, or that was moved from elsewhere
+ * @throws UnknownFormError if an item with another identifier would inherit or drop data that the draft does not show
+ */
+export function continuedItems(
+  items: readonly Source[],
+  next: readonly unknown[],
+  byDraft: ReadonlyMap<unknown, Source>,
+  path: Path,
+): (Source | undefined)[] {
+  const free = new Set(items);
+  const continued = next.map((item) => (free.has(byDraft.get(item) as Source) ? byDraft.get(item) : undefined));
+  for (const old of continued) if (old !== undefined) free.delete(old);
+  const pair = (index: number, old: Source | undefined): void => {
+    if (old !== undefined && continued[index] === undefined && !byDraft.has(next[index]) && free.delete(old))
+      continued[index] = old;
+  };
+
+  const unique = uniqueKeys(items);
+  const identifiers = ["id", "name"].filter((key) => unique.has(key));
+  if (!unique.has("id")) identifiers.push(...[...unique.keys()].slice(0, 1));
+  const named = (item: unknown, key: string): Source | undefined => unique.get(key)?.get(member(item, key));
+  // If two keys name different items, as after renumbering, the second round uses what the first has left.
+  for (const key of [...identifiers, ...identifiers]) {
+    for (const [index, item] of next.entries()) {
+      const old = named(item, key);
+      const namesOther = (other: string): boolean =>
+        named(item, other) !== old && free.has(named(item, other) as Source);
+      if (![...unique.keys()].some(namesOther)) pair(index, old);
+    }
+  }
+
+  for (const { start, end, olds } of gapsOf(items, continued, free)) {
+    const partners = partnersOf(
+      olds.map(({ output }) => output),
+      next.slice(start, end),
+    );
+    for (const [offset, partner] of partners.entries()) {
+      const [item, old] = [next[start + offset], olds[partner ?? -1]];
+      if (isReference(item) || Object.is(item, old?.output)) pair(start + offset, old);
+    }
+  }
+
+  const scalars = groupBy([...free].toReversed(), ({ output }) => output);
+  for (const [index, item] of next.entries()) {
+    if (continued[index] === undefined) pair(index, scalars.get(item)?.pop());
+    const old = continued[index];
+    const namesakes = identifiers.map((key) => named(item, key));
+    if (!isMap(item) || identifiers.length === 0 || byDraft.has(item) || (old && namesakes.includes(old))) continue;
+    const rivals = [old, ...namesakes.filter((namesake) => free.has(namesake as Source))];
+    if (rivals.some((rival) => rival !== undefined && hidesData(rival, item)))
+      throw new UnknownFormError(replacedItem, [...path, index]);
+  }
+  return continued;
+}
+
+/** The keys at which every item has another string, with the items by that string. An `id` may have any type. */
+function uniqueKeys(items: readonly Source[]): Map<string, Map<unknown, Source>> {
+  const first = items[0]?.output;
+  const unique = new Map<string, Map<unknown, Source>>();
+  for (const key of Object.keys(isMap(first) ? first : {})) {
+    const byName = new Map(items.map((item) => [member(item.output, key), item]));
+    const isName = (name: unknown): boolean =>
+      typeof name === "string" || (key === "id" && name !== undefined && !isReference(name));
+    if (byName.size === items.length && [...byName.keys()].every(isName)) unique.set(key, byName);
+  }
+  return unique;
+}
+
+/** Each run of items that continue no old item yet, with the free old items that were next to the same neighbours. */
+function* gapsOf(
+  items: readonly Source[],
+  continued: readonly (Source | undefined)[],
+  free: ReadonlySet<Source>,
+): Generator<{ readonly start: number; readonly end: number; readonly olds: readonly Source[] }> {
+  const positions = new Map<Source | undefined, number>(items.map((item, position) => [item, position]));
+  const freeFrom = (from: number, step: number): Source[] => {
+    const run: Source[] = [];
+    for (let at = from; free.has(items[at] as Source); at += step) run.push(items[at] as Source);
+    return run;
+  };
+  let [start, previous] = [0, -1];
+  for (let end = 0; end <= continued.length; end++) {
+    const position = end === continued.length ? items.length : positions.get(continued[end]);
+    if (position === undefined) continue;
+    const after = start < end ? freeFrom(previous + 1, 1) : [];
+    if (start < end) yield { start, end, olds: after.length > 0 ? after : freeFrom(position - 1, -1).toReversed() };
+    [start, previous] = [end + 1, position];
+  }
+}

@@ -1,0 +1,155 @@
+import { describe, expect, test } from "vitest";
+import * as z from "zod";
+import { ConfigWatcher } from "../../src/index.ts";
+import { clientOf, startServer } from "../support/servers.ts";
+import { type Change, updated } from "../support/updated.ts";
+
+class Secret {
+  readonly #text: string;
+  constructor(text: string) {
+    this.#text = text;
+  }
+  reveal(): string {
+    return this.#text;
+  }
+  toJSON(): string {
+    return "***";
+  }
+}
+
+type Item = Record<string, unknown>;
+const secret = z.string().transform((text) => new Secret(text));
+const namesEdit = { code: "CONFIG_INVALID", message: expect.stringContaining("edit()") };
+
+async function after(schema: z.ZodType, stored: unknown, change: Change): Promise<unknown> {
+  const text = JSON.stringify(stored);
+  return JSON.parse((await updated("json", text, change, schema)) ?? text);
+}
+
+describe("update() of a list whose schema strips a token", () => {
+  const schema = z.array(z.object({ url: z.string(), name: z.string() }));
+  const tenant = (name: string): Item => ({ url: `http://${name}`, name, token: name });
+  const [a, b, c] = ["a", "b", "c"].map(tenant) as [Item, Item, Item];
+  const fresh = { url: "http://x", name: "x" };
+  const many = Array.from({ length: 400 }, (_, index) => tenant(`t${index}`));
+  const withoutTwo = (list: Item[]): Item[] => list.filter((_, index) => index !== 3 && index !== 397);
+
+  test.for<[string, Item[], (list: Item[]) => Item[]]>([
+    ["two of 400 items are removed", many, withoutTwo],
+    ["copies are reversed", [a, b, c], (list) => structuredClone(list).toReversed()],
+    ["a copy keeps its name", [a, b], (list) => list.map((item, i) => ({ ...item, url: `${i}` })).toReversed()],
+    ["a copy keeps its first unique string", [a, b], (list) => list.map((item) => ({ ...item, name: "same" }))],
+    [
+      "copies swap one unique string",
+      [a, b],
+      ([x, y]) => [
+        { ...x, url: y?.["url"] },
+        { ...y, url: x?.["url"] },
+      ],
+    ],
+    ["an item is renamed in place", [a, b], (list) => list.map((item, i) => (i ? Object.assign(item, fresh) : item))],
+    ["a new item is not in the place of the removed one", [a, b], (list) => [...list.slice(1), fresh]],
+    ["a new item has a token of its own", [a, b], ([x]) => [x as Item, { ...fresh, token: "x" }]],
+  ])("keeps each token with its item if %s", async ([, stored, change]) => {
+    expect(await after(schema, stored, change)).toEqual(change(structuredClone(stored)));
+  });
+
+  test.for<[string, Item[], (list: Item[]) => Item[]]>([
+    ["the last item", [a, b], (list) => [...list.slice(0, -1), fresh]],
+    ["the only item", [a], () => [fresh]],
+    ["one of 400 items", many, (list) => withoutTwo(list).with(200, fresh)],
+  ])("rejects a new object in the place of %s", async ([, stored, change]) => {
+    await expect(after(schema, stored, change)).rejects.toMatchObject(namesEdit);
+  });
+
+  test("pairs copies by position if the items have no identifier", async () => {
+    const stored = [
+      { max: 5, note: "n" },
+      { max: 9, note: "m" },
+    ];
+    const change = (list: { max: number }[]) => list.map((item) => ({ ...item, max: item.max + 1 }));
+    expect(await after(z.array(z.object({ max: z.number() })), stored, change)).toEqual(change(stored));
+  });
+
+  test("keeps the stored order, and edits the right item, if the schema sorts the list", async () => {
+    const sorted = schema.transform((list) => list.toReversed());
+    const result = await after(sorted, [a, b, c], (draft) => void (draft[0].url = "x"));
+    expect(result).toEqual([a, b, { ...c, url: "x" }]);
+  });
+
+  test("rejects if the schema omits stored items", async () => {
+    const filtered = schema.transform((list) => list.slice(1));
+    await expect(after(filtered, [a, b], (draft) => void draft.push(fresh))).rejects.toMatchObject(namesEdit);
+  });
+});
+
+describe("update() with converted values", () => {
+  const seconds = z.string().transform((text) => Number.parseInt(text, 10));
+
+  test("moves the stored forms of scalars", async () => {
+    expect(await after(z.array(seconds), ["1s", "2s", "3s"], (draft) => draft.toReversed())).toEqual([
+      "3s",
+      "2s",
+      "1s",
+    ]);
+  });
+
+  test("rejects if it cannot tell which of the sorted scalars was removed", async () => {
+    const sorted = z.array(seconds).transform((list) => list.toSorted());
+    await expect(after(sorted, ["2s", "1s"], (draft) => void draft.shift())).rejects.toMatchObject(namesEdit);
+  });
+
+  test("rejects a renamed copy of an item with a redacting instance", async () => {
+    const schema = z.array(z.object({ name: z.string(), password: secret }));
+    const renaming = after(schema, [{ name: "a", password: "p" }], (draft) => [{ ...draft[0], name: "b" }]);
+    await expect(renaming).rejects.toMatchObject(namesEdit);
+  });
+
+  test("writes neither a derived key, a generated default nor a secret", async () => {
+    const schema = z
+      .object({ host: z.string(), password: secret, run: z.number().default(Math.random) })
+      .transform((db) => ({ ...db, url: `db://${db.host}` }));
+    const result = await after(schema, { host: "a", password: "p" }, (draft) => void (draft.host = "b"));
+    expect(result).toEqual({ host: "b", password: "p" });
+  });
+
+  test("removes only the key that shadows a renamed one", async () => {
+    const schema = z
+      .object({ pool_size: z.number().optional(), poolSize: z.number().optional(), password: z.string() })
+      .transform((db) => ({ poolSize: db.pool_size ?? db.poolSize, password: db.password.replace("$", "resolved") }));
+    const result = await after(schema, { pool_size: 4, password: "$", owner: "ops" }, (draft) => void draft.poolSize++);
+    expect(result).toEqual({ poolSize: 5, password: "$", owner: "ops" });
+  });
+
+  test("writes a default of a moved object if its new place has another", async () => {
+    const server = (port: number) => z.object({ host: z.string(), port: z.number().default(port) });
+    const schema = z.object({ main: server(80), spare: server(81).optional() });
+    const result = await after(schema, { main: { host: "a" } }, (draft) => void (draft.spare = draft.main));
+    expect(result).toEqual({ main: { host: "a" }, spare: { host: "a", port: 80 } });
+  });
+
+  test.for([
+    ["json", '{"id": "1", "url": "http://a", "size": 1}'],
+    ["toml", 'id = "1"\nurl = "http://a"\nsize = 2\n'],
+  ] as const)("is not blocked by an untouched bigint or URL in %s", async ([codec, text]) => {
+    const schema = z.object({
+      id: z.coerce.bigint(),
+      url: z.string().transform((url) => new URL(url)),
+      size: z.number(),
+    });
+    expect(await updated(codec, text, (draft) => void (draft.size = 8), schema)).toBe(text.replace(/\d(?=}|\n$)/, "8"));
+  });
+
+  test("names edit() if it rejects an instance in a cloned draft", async () => {
+    const cloning = after(z.object({ password: secret, n: z.number() }), { password: "p", n: 1 }, structuredClone);
+    await expect(cloning).rejects.toMatchObject(namesEdit);
+  });
+
+  test("keeps the stored forms of the default in its first write", async () => {
+    const client = await clientOf(await startServer());
+    const schema = z.object({ host: z.string(), password: secret });
+    await using config = await ConfigWatcher.open(client, "/app", { schema, default: { host: "a", password: "p" } });
+    await config.update((draft) => void (draft.host = "b"));
+    expect(Buffer.from((await client.get("/app")).data ?? []).toString()).toBe('{"host":"b","password":"p"}');
+  });
+});

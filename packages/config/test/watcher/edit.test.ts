@@ -1,0 +1,66 @@
+import type { Client } from "@quorate/core";
+import { beforeEach, expect, expectTypeOf, test } from "vitest";
+import * as z from "zod";
+import { eventually } from "../../../../test/support/eventually.ts";
+import { ConfigWatcher } from "../../src/index.ts";
+import { clientOf, startServer } from "../support/servers.ts";
+
+const schema = z.object({ timeout: z.number().transform((seconds) => seconds * 1_000), size: z.number().default(4) });
+let client: Client;
+
+beforeEach(async () => {
+  client = await clientOf(await startServer());
+});
+
+const stored = async (): Promise<string> => Buffer.from((await client.get("/app")).data ?? []).toString();
+
+test("edit() passes the stored document with all its keys, preserves its text, and records the version", async () => {
+  await client.create("/app", "timeout: 5 # seconds\nowner: ops\n");
+  await using config = await ConfigWatcher.open(client, "/app", { codec: "yaml", schema, history: 5 });
+  const { value } = await config.edit((draft) => {
+    expect(draft).toEqual({ timeout: 5, owner: "ops" });
+    draft.timeout *= 2;
+  });
+  expect([value, config.value]).toEqual([{ timeout: 10_000, size: 4 }, value]);
+  expect(await stored()).toBe("timeout: 10 # seconds\nowner: ops\n");
+  expect((await config.history()).map(({ version }) => version)).toEqual([1, 0]);
+});
+
+test("edit() starts from the default as it would be stored", async () => {
+  await using config = await ConfigWatcher.open(client, "/app", { schema, default: { timeout: 5 } });
+  await config.edit((draft) => void draft.timeout++);
+  expect(await stored()).toBe('{"timeout":6}');
+});
+
+test("concurrent edit() calls lose no change", async () => {
+  await using config = await ConfigWatcher.open(client, "/app", { schema, default: { timeout: 0 } });
+  await Promise.all(Array.from({ length: 10 }, () => config.edit((draft) => void draft.timeout++)));
+  expect(await stored()).toBe('{"timeout":10}');
+});
+
+test("edit() writes nothing for an unchanged draft, an invalid result or an arrow without braces", async () => {
+  await client.create("/app", '{"timeout": 5}');
+  await using config = await ConfigWatcher.open(client, "/app", { schema });
+  expect((await config.edit(() => {})).value).toEqual({ timeout: 5_000, size: 4 });
+  const invalid = { code: "CONFIG_INVALID", op: "edit" };
+  await expect(config.edit(() => ({ timeout: "6" }) as never)).rejects.toMatchObject({ ...invalid, reason: "schema" });
+  await expect(config.edit((draft) => (draft.timeout = 6) as never)).rejects.toMatchObject(invalid);
+  expect((await client.exists("/app"))?.version).toBe(0);
+});
+
+test("edit() repairs a value that fails the schema", async () => {
+  await client.create("/app", '{"timeout": 5}');
+  await using config = await ConfigWatcher.open(client, "/app", { schema });
+  await client.set("/app", '{"timeout": "6s", "owner": "ops"}');
+  await eventually(() => config.invalid !== undefined);
+  await expect(config.edit(() => {})).rejects.toMatchObject({ code: "CONFIG_INVALID" });
+  await config.edit((draft) => void (draft.timeout = 6));
+  expect([await stored(), config.invalid]).toEqual(['{"timeout": 6, "owner": "ops"}', undefined]);
+});
+
+test("the draft has the schema's input type, and a watcher with defaults is assignable to one of its output", async () => {
+  await using config = await ConfigWatcher.open(client, "/app", { schema, default: { timeout: 5 } });
+  await config.edit((draft) => void expectTypeOf(draft).toEqualTypeOf<z.input<typeof schema>>());
+  const widened: ConfigWatcher<z.output<typeof schema>> = config;
+  expect(widened.value.size).toBe(4);
+});

@@ -1,0 +1,71 @@
+import { ConfigWatcher } from "@quorate/config";
+import { connect } from "@quorate/core";
+import { SharedValue } from "@quorate/sync";
+import { EmbeddedServer } from "@quorate/testing";
+import { afterAll, describe, expect, test } from "vitest";
+import * as z from "zod";
+
+const server = await EmbeddedServer.start();
+const client = await connect(server.connectString);
+
+afterAll(async () => {
+  await client.close();
+  await server.close();
+});
+
+const limits = z.record(z.string(), z.number()).transform((record) => new Map(Object.entries(record)));
+const schema = z
+  .object({ size: z.number(), limits, ids: z.array(z.string()) })
+  .transform((value) => ({ ...value, index: new Set(value.ids) }));
+type Value = z.output<typeof schema>;
+
+interface Writer {
+  update(change: (draft: Value) => void): Promise<unknown>;
+  set(value: never): Promise<unknown>;
+}
+
+const codec = {
+  encode: (value: unknown) => JSON.stringify(value),
+  decode: (data: Uint8Array) => JSON.parse(Buffer.from(data).toString()) as never,
+};
+let count = 0;
+
+describe.for<[string, (path: string) => Promise<Writer>]>([
+  ["ConfigWatcher", (path) => ConfigWatcher.open(client, path, { schema })],
+  ["ConfigWatcher with a custom codec", (path) => ConfigWatcher.open(client, path, { schema, codec })],
+  ["SharedValue", async (path) => new SharedValue(client, path, { schema })],
+])("a %s whose schema returns a Map", ([name, open]) => {
+  async function writerOf(stored: Record<string, number>) {
+    const path = `/value-${count++}`;
+    await client.create(path, JSON.stringify({ size: 1, limits: stored, ids: ["a"] }));
+    return { writer: await open(path), version: async () => (await client.exists(path))?.version };
+  }
+  const dropped = { issues: [{ path: ["limits"], message: expect.stringContaining("without its entries") }] };
+
+  test.for([{}, { a: 1 }])("update() rejects an entry that the callback adds to %o", async (stored) => {
+    const { writer, version } = await writerOf(stored);
+    await expect(writer.update((draft) => void draft.limits.set("b", 2))).rejects.toMatchObject(dropped);
+    expect(await version()).toBe(0);
+  });
+
+  test("set() rejects a Map that would erase stored entries", async () => {
+    const { writer, version } = await writerOf({ a: 1 });
+    const value = { size: 2, limits: new Map([["a", 1]]), ids: [] };
+    await expect(writer.set(value as never)).rejects.toMatchObject(dropped);
+    expect(await version()).toBe(0);
+  });
+
+  test("update() of another key erases no entries", async () => {
+    const { writer, version } = await writerOf({ a: 1 });
+    await writer.update((draft) => void draft.size++).catch((error: unknown) => expect(error).toMatchObject(dropped));
+    // Only an edit in place leaves the Map alone.
+    expect(await version()).toBe(name === "ConfigWatcher" ? 1 : 0);
+  });
+
+  test("update() and set() accept an emptied Map and a derived Set", async () => {
+    const { writer, version } = await writerOf({ a: 1 });
+    await writer.update((draft) => draft.limits.clear());
+    await writer.set({ size: 2, limits: {}, ids: [], index: new Set(["a"]) } as never);
+    expect(await version()).toBe(2);
+  });
+});
