@@ -169,6 +169,8 @@ export const scenes: Readonly<Record<string, Scene>> = {
       expect([...stored, file, ...decoded].join()).not.toContain("hunter2");
     },
   },
+  "docs/reference/config.md#edit-and-update": { shows: /^10000\n$/ },
+  "docs/reference/config.md#a-codec-for-env-files": { shows: /^db it's #1 5432\n$/ },
   "docs/reference/config.md#spring-cloud-zookeeper-config": {
     before: async ({ client }) => {
       await client.create("/config/application/db/host", "db.internal", { parents: true });
