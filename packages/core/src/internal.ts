@@ -100,7 +100,7 @@ export {
   type SnapshotNode,
   SnapshotStore,
 } from "./recipe/snapshot-store.ts";
-export { type InvalidValueDetails } from "./recipe/typed-value.ts";
+export type { InvalidValueDetails, Write } from "./recipe/typed-value.ts";
 export {
   type ContenderNode,
   enqueue,

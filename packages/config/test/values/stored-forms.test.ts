@@ -95,7 +95,7 @@ describe("update() with converted values", () => {
   });
 
   test("rejects if it cannot tell which of the sorted scalars was removed", async () => {
-    const sorted = z.array(seconds).transform((list) => list.toSorted());
+    const sorted = z.array(seconds).transform((list) => list.toSorted((a, b) => a - b));
     await expect(after(sorted, ["2s", "1s"], (draft) => void draft.shift())).rejects.toMatchObject(namesEdit);
   });
 
