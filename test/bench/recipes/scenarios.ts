@@ -24,7 +24,7 @@ export interface Scenario {
   readonly delayMs?: number;
   /** Whether a bare socket also runs the scenario, as a lower bound for any client. */
   readonly hasFloor?: true;
-  /** Overrides the default for scenarios with few operations per round. */
+  /** Overrides the default for scenarios that need more rounds to warm up. */
   readonly warmUpRounds?: number;
   readonly targets: readonly Target[];
 }
@@ -119,6 +119,8 @@ export const scenarios: readonly Scenario[] = [
     name: "lock, 1 client",
     ...cycles({ clients: 1, locks: 1, inFlight: 1, count: 1000 }),
     hasFloor: true,
+    // Curator's CPU time for each operation keeps falling for about 30,000 operations.
+    warmUpRounds: 30,
     targets: [
       { figure: "rate", library: "curator", ratio: 1.2 },
       { figure: "cpu", library: "curator", ratio: 0.45 },
