@@ -1,11 +1,11 @@
 /**
  * Compares the recipes with Curator's and kazoo's on one ensemble of three servers, in alternating rounds. Also
- * measures round trips, 10,000 waiters, shards with 200 members, the traffic of a fleet's watchers, and failover after
- * a crash. The scenarios named "fsync" compare the lock with Redlock, etcd3 and PostgreSQL's advisory locks. Prints
- * tables and writes recipes-bench.json. Needs Docker or a local ZooKeeper. The other libraries are skipped without a
- * JDK and Debian's libcurator-recipes-java, python3-kazoo, redis-server, etcd-server and postgresql. `QUORATE_CONNECT`
- * selects a running ensemble, whose servers are assigned to the clients round-robin. "fsync" and "failover" always
- * start their own servers.
+ * measures round trips, locks under overload, 10,000 waiters, shards with 200 members, the traffic of a fleet's
+ * watchers, and failover after a crash. The scenarios named "fsync" compare the lock with Redlock, etcd3 and
+ * PostgreSQL's advisory locks. Prints tables and writes recipes-bench.json. Needs Docker or a local ZooKeeper. The
+ * other libraries are skipped without a JDK and Debian's libcurator-recipes-java, python3-kazoo, redis-server,
+ * etcd-server and postgresql. `QUORATE_CONNECT` selects a running ensemble, whose servers are assigned to the clients
+ * round-robin. "fsync" and "failover" always start their own servers.
  *
  *     npm run bench:recipes [-- --rounds 5] [--only <part of a scenario's name>]... [--without <library>]...
  */
@@ -19,6 +19,7 @@ import { failoverTable, measureFailover } from "./recipes/failover.ts";
 import { countFleetTraffic, fleetScenarios, fleetTable } from "./recipes/fleet.ts";
 import type { LibraryName } from "./recipes/hosts.ts";
 import { instanceTable, measureInstances } from "./recipes/instances.ts";
+import { measureOverload, overloadTable } from "./recipes/overload.ts";
 import { countRoundTrips, roundTripTable } from "./recipes/round-trips.ts";
 import { durableScenarios, scenarios } from "./recipes/scenarios.ts";
 import { measureShards, shardTable } from "./recipes/shards.ts";
@@ -47,6 +48,8 @@ async function measureOn(servers: string): Promise<object> {
   if (results.length > 0) console.log(`${resultTable(results)}\n\n${verdictTable(verdicts)}`);
   const roundTrips = isChosen("round trips") ? await countRoundTrips(server, `${base}-counted`) : [];
   if (roundTrips.length > 0) console.log(`\n${roundTripTable(roundTrips)}`);
+  const overload = isChosen("overload") ? await measureOverload({ servers, base: `${base}-overload`, isCompared }) : [];
+  if (overload.length > 0) console.log(`\n${overloadTable(overload)}`);
   const waiters = isChosen("waiters") ? await measureWaiters(server, `${base}-waiters`, 10_000) : undefined;
   if (waiters !== undefined) console.log(`\n${waiterTable(waiters)}`);
   const lines = isChosen("waiters") ? await measureWaitQueueGrowth({ servers, base: `${base}-lines`, rounds }) : [];
@@ -57,12 +60,12 @@ async function measureOn(servers: string): Promise<object> {
   if (shards.length > 0) console.log(`\n${shardTable(shards)}`);
   const fleet = await countFleetTraffic({ server, base: `${base}-fleet`, isChosen, isCompared });
   if (fleet.length > 0) console.log(`\n${fleetTable(fleet)}`);
-  return { verdicts, results, roundTrips, waiters, lines, instances, shards, fleet };
+  return { verdicts, results, roundTrips, overload, waiters, lines, instances, shards, fleet };
 }
 
 async function measureOnEnsemble(): Promise<object> {
-  if (chosen.length === 0 && !["round trips", "waiters", "instances", "shards", ...fleetScenarios].some(isChosen))
-    return {};
+  const others = ["round trips", "overload", "waiters", "instances", "shards", ...fleetScenarios];
+  if (chosen.length === 0 && !others.some(isChosen)) return {};
   if (env["QUORATE_CONNECT"] !== undefined) return measureOn(env["QUORATE_CONNECT"]);
   await using ensemble = await ZooKeeperEnsemble.start({ nodes: 3, tickTimeMs: 2000 });
   const leader = await ensemble.leader();

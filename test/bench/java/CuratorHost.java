@@ -61,6 +61,8 @@ public final class CuratorHost {
             case "increments" -> CuratorSync.increments(servers, base, numbers[0], numbers[1], numbers[2]);
             case "queued" -> CuratorSync.queued(servers, base, numbers[0], numbers[1], numbers[2], numbers[3], numbers[4] == 1);
             case "distributed" -> CuratorSync.distributed(servers, base, numbers[0], numbers[1], numbers[2], numbers[3], numbers[4]);
+            case "closedLoop" -> new CuratorOverload(servers, base, numbers[1], numbers[2], numbers[3], numbers[4], numbers[5]).closedLoop(numbers[0]);
+            case "openLoop" -> new CuratorOverload(servers, base, numbers[2], numbers[3], numbers[4], numbers[5], numbers[6]).openLoop(numbers[0], numbers[1]);
             default -> throw new IllegalArgumentException("no command " + words[0]);
         };
     }

@@ -30,9 +30,14 @@ async function otherLocksHost(name: LibraryName): Promise<Host<LibraryName>> {
 async function compileCuratorHost(): Promise<string> {
   const classes = await mkdtemp(join(tmpdir(), "quorate-bench-"));
   process.once("exit", () => rmSync(classes, { recursive: true, force: true }));
-  const sources = ["CuratorConsumer", "CuratorFleet", "CuratorHost", "CuratorSync", "CuratorViews"].map((name) =>
-    here(`../java/${name}.java`),
-  );
+  const sources = [
+    "CuratorConsumer",
+    "CuratorFleet",
+    "CuratorHost",
+    "CuratorOverload",
+    "CuratorSync",
+    "CuratorViews",
+  ].map((name) => here(`../java/${name}.java`));
   await promisify(execFile)("javac", ["-d", classes, "-cp", curatorJars, ...sources]);
   return classes;
 }

@@ -7,6 +7,7 @@ import { LeaderLatch, type Term } from "@quorate/leader";
 import { Mutex } from "@quorate/lock";
 import { clientOf, clientsOf, inLanes, measured, pause } from "./quorate-clients.ts";
 import { fleetCommands } from "./quorate-fleet.ts";
+import { closedLoop, openLoop } from "./quorate-overload.ts";
 import { share } from "./quorate-shards.ts";
 import { distributed, drained, increments, queued } from "./quorate-sync.ts";
 import { arrivals, fanOut, views } from "./quorate-views.ts";
@@ -88,5 +89,7 @@ await serveCommands({
   distributed,
   drained,
   share,
+  closedLoop,
+  openLoop,
   ...fleetCommands,
 });
