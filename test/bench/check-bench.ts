@@ -15,7 +15,7 @@ import { median, type Sample } from "./measure.ts";
 import { Host } from "./recipes/host.ts";
 
 /** The commit of the last release. */
-const lastRelease = "5409b1dc";
+const lastRelease = "d8ef0633";
 const allowedLoss = 0.1;
 /** Excludes most of the JIT compiler's work from the measurement. */
 const warmUpRounds = 25;
