@@ -30,6 +30,19 @@ const codec = {
 };
 let count = 0;
 
+test("set() rejects a Map in an item that has moved to the index of an empty one", async () => {
+  await client.create("/moved", '[{"limits": {}}, {"limits": {"a": 1}}]');
+  const shared = new SharedValue(client, "/moved", { schema: z.array(z.object({ limits })) });
+  const rest = (await shared.get()).value.slice(1);
+  await expect(shared.set(rest as never)).rejects.toMatchObject({ issues: [{ path: [0, "limits"] }] });
+});
+
+test("update() rejects a changed entry of a Map that the schema has supplied", async () => {
+  const withDefault = z.object({ limits: limits.prefault({ a: 1 }) });
+  await using config = await ConfigWatcher.open(client, "/default", { schema: withDefault, default: {} });
+  await expect(config.update((draft) => void draft.limits.set("a", 2))).rejects.toThrow("edit()");
+});
+
 describe.for<[string, (path: string) => Promise<Writer>]>([
   ["ConfigWatcher", (path) => ConfigWatcher.open(client, path, { schema })],
   ["ConfigWatcher with a custom codec", (path) => ConfigWatcher.open(client, path, { schema, codec })],

@@ -4,6 +4,8 @@ import { UnknownFormError } from "./exact-numbers.ts";
 import { isMap, member, partnersOf } from "./same.ts";
 import { groupBy, hidesData, type Source } from "./sources.ts";
 
+const nameKeys = ["id", "name"];
+
 const replacedItem =
   "is a new object in the place of an item that has stripped keys or a redacting instance, and may or may not be meant to keep them";
 
@@ -29,16 +31,18 @@ export function continuedItems(
   };
 
   const unique = uniqueKeys(items);
-  const identifiers = ["id", "name"].filter((key) => unique.has(key));
-  if (!unique.has("id")) identifiers.push(...[...unique.keys()].slice(0, 1));
+  const identifiers = identifiersOf(unique, next);
   const named = (item: unknown, key: string): Source | undefined => unique.get(key)?.get(member(item, key));
-  // If two keys name different items, as after renumbering, the second round uses what the first has left.
+  // An item may also have the unique values of another, as after renumbering. The second round uses what the first left.
   for (const key of [...identifiers, ...identifiers]) {
     for (const [index, item] of next.entries()) {
       const old = named(item, key);
-      const namesOther = (other: string): boolean =>
-        named(item, other) !== old && free.has(named(item, other) as Source);
-      if (![...unique.keys()].some(namesOther)) pair(index, old);
+      const votes = groupBy(unique.keys(), (each) => named(item, each));
+      const weight = (of: unknown): number =>
+        (votes.get(of) ?? []).reduce((sum, each) => sum + (nameKeys.includes(each) ? 3 : 1), 0);
+      const isRival = (other: unknown): boolean =>
+        other !== old && free.has(other as Source) && weight(other) >= weight(old);
+      if (![...votes.keys()].some(isRival)) pair(index, old);
     }
   }
 
@@ -66,17 +70,25 @@ export function continuedItems(
   return continued;
 }
 
-/** The keys at which every item has another string, with the items by that string. An `id` may have any type. */
+/** The keys at which every item has another scalar, with the items by that scalar. */
 function uniqueKeys(items: readonly Source[]): Map<string, Map<unknown, Source>> {
   const first = items[0]?.output;
   const unique = new Map<string, Map<unknown, Source>>();
   for (const key of Object.keys(isMap(first) ? first : {})) {
     const byName = new Map(items.map((item) => [member(item.output, key), item]));
-    const isName = (name: unknown): boolean =>
-      typeof name === "string" || (key === "id" && name !== undefined && !isReference(name));
-    if (byName.size === items.length && [...byName.keys()].every(isName)) unique.set(key, byName);
+    if (byName.size === items.length && !byName.has(undefined) && ![...byName.keys()].some(isReference))
+      unique.set(key, byName);
   }
   return unique;
+}
+
+/** `id` and `name`. Without `id`, also the first key whose strings differ in all items, before and after the change. */
+function identifiersOf(unique: ReturnType<typeof uniqueKeys>, next: readonly unknown[]): string[] {
+  const isIdentifier = ([key, byName]: [string, Map<unknown, Source>]): boolean =>
+    [...byName.keys()].every((name) => typeof name === "string") &&
+    new Set(next.map((item) => member(item, key) ?? item)).size === next.length;
+  const guessed = unique.has("id") ? [] : [...unique].filter(isIdentifier).slice(0, 1);
+  return [...nameKeys.filter((key) => unique.has(key)), ...guessed.map(([key]) => key)];
 }
 
 /** Each run of items that continue no old item yet, with the free old items that were next to the same neighbours. */

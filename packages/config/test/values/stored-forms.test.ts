@@ -71,6 +71,37 @@ describe("update() of a list whose schema strips a token", () => {
     expect(await after(z.array(z.object({ max: z.number() })), stored, change)).toEqual(change(stored));
   });
 
+  test("pairs copies by position if their unique string is no longer unique", async () => {
+    const stored = ["b", "c"].map((mode, port) => ({ port, mode, token: mode }));
+    const change = (list: Item[]) => list.map((item) => ({ ...item, mode: "c" }));
+    const modes = z.array(z.object({ port: z.number(), mode: z.string() }));
+    expect(await after(modes, stored, change)).toEqual(change(stored));
+    const swapping = after(modes, stored, ([x, y]) => [
+      { ...x, mode: y.mode },
+      { ...y, mode: x.mode },
+    ]);
+    await expect(swapping).rejects.toMatchObject(namesEdit);
+  });
+
+  test("pairs a copy by its id, although it has a unique string of the removed item", async () => {
+    const stored = ["primary", "standby"].map((role, id) => ({ id, role, token: role }));
+    const change = (list: Item[]) => list.slice(1).map((item) => ({ ...item, role: "primary" }));
+    expect(await after(z.array(z.object({ id: z.number(), role: z.string() })), stored, change)).toEqual(
+      change(stored),
+    );
+  });
+
+  test.for<[string, (name: string) => string, boolean]>([
+    ["renames", (name) => name, true],
+    ["renames and capitalizes", (name) => name.toUpperCase(), true],
+    ["renames and converts", (name) => `${name}.example.org`, false],
+  ])("removes the right item or rejects if the schema %s the key that it sorts by", async ([, convert, isKnown]) => {
+    const hosts = z.array(z.object({ name: z.string() }).transform(({ name }) => ({ host: convert(name) })));
+    const sorted = hosts.transform((list) => list.toSorted((x, y) => x.host.localeCompare(y.host)));
+    const result = await after(sorted, [b, a], (draft) => void draft.shift()).catch((error: unknown) => error);
+    expect(result).toMatchObject(isKnown ? [b] : namesEdit);
+  });
+
   test("keeps the stored order, and edits the right item, if the schema sorts the list", async () => {
     const sorted = schema.transform((list) => list.toReversed());
     const result = await after(sorted, [a, b, c], (draft) => void (draft[0].url = "x"));
@@ -111,6 +142,23 @@ describe("update() with converted values", () => {
       .transform((db) => ({ ...db, url: `db://${db.host}` }));
     const result = await after(schema, { host: "a", password: "p" }, (draft) => void (draft.host = "b"));
     expect(result).toEqual({ host: "b", password: "p" });
+  });
+
+  test("writes a value that a new object states, if its default changes, but no generated default", async () => {
+    const database = (kind: string, port: number) =>
+      z.object({ kind: z.literal(kind), port: z.number().default(port), run: z.number().default(Math.random) });
+    const schema = z.union([database("pg", 5432), database("my", 3306)]);
+    const result = await after(schema, { kind: "pg" }, (draft) => ({ ...draft, kind: "my" }));
+    expect(result).toEqual({ kind: "my", port: 5432 });
+  });
+
+  test("rejects an invalid change that the converted form of another key would make valid", async () => {
+    const schema = z
+      .object({ timeout: z.number(), retry: z.number() })
+      .refine(({ retry, timeout }) => retry < timeout)
+      .transform((value) => ({ ...value, timeout: value.timeout * 1_000 }));
+    const updating = after(schema, { timeout: 5, retry: 1 }, (draft) => void (draft.retry = 10));
+    await expect(updating).rejects.toMatchObject({ reason: "schema" });
   });
 
   test("removes only the key that shadows a renamed one", async () => {

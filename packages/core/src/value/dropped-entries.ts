@@ -1,8 +1,10 @@
-import { types } from "node:util";
+import { isDeepStrictEqual, types } from "node:util";
 import { isPlainObject } from "../runtime/realm.ts";
 import { partsOf } from "./draft.ts";
 
 export const droppedEntriesIssue = "is a Map or a Set, which the codec would write without its entries";
+
+type Collection = Map<unknown, unknown> | Set<unknown>;
 
 /** Other forms of a value. */
 export interface Forms {
@@ -30,21 +32,30 @@ export function findDroppedEntries(value: unknown, { written, stored, known }: F
   if (isCollection(value)) {
     if (value.size === 0 || keysOf(written).length > 0 || !(isPlainObject(written) || isCollection(written)))
       return undefined;
-    const knownKeys = new Set(known?.flatMap(keysOf));
-    const isNew = (key: unknown): boolean => typeof key !== "object" && !knownKeys.has(key);
-    const isAdded = known !== undefined && (value.size > knownKeys.size || [...value.keys()].some(isNew));
+    const isAdded = known?.every((other) => !isCollection(other) || !isSubset(value, other)) === true;
     return isAdded || keysOf(stored).length > 0 ? [] : undefined;
   }
+  // An item may have moved, so it is compared with the keys that have entries in any stored item.
+  const items = Array.isArray(stored) && Array.isArray(value) ? stored.filter(isPlainObject) : [];
+  const anyItem = Object.fromEntries(items.flatMap(Object.entries).filter(([, part]) => keysOf(part).length > 0));
   for (const key of ArrayBuffer.isView(written) ? [] : Object.keys(written)) {
     const at = (form: unknown): unknown => Object.getOwnPropertyDescriptor(Object(form), key)?.value;
-    const path = findDroppedEntries(at(value), { written: at(written), stored: at(stored), known: known?.map(at) });
+    const replaced = items.length > 0 && !isCollection(at(value)) ? anyItem : at(stored);
+    const path = findDroppedEntries(at(value), { written: at(written), stored: replaced, known: known?.map(at) });
     if (path !== undefined) return [Array.isArray(value) ? Number(key) : key, ...path];
   }
   return undefined;
 }
 
-function isCollection(value: unknown): value is ReadonlyMap<unknown, unknown> | ReadonlySet<unknown> {
+function isCollection(value: unknown): value is Collection {
   return types.isMap(value) || types.isSet(value);
+}
+
+/** An entry whose key is an object is a copy, so it is only counted. */
+function isSubset(some: Collection, all: Collection): boolean {
+  const has = ([key, item]: [unknown, unknown]): boolean =>
+    typeof key === "object" || (all.has(key) && (!("get" in all) || isDeepStrictEqual(all.get(key), item)));
+  return some.size <= all.size && [...some.entries()].every(has);
 }
 
 function keysOf(value: unknown): unknown[] {
