@@ -276,7 +276,7 @@ const projects: readonly Project[] = [
     include: ["test/faults/**/*.test.ts", "examples/*/test/**/*.ensemble.test.ts"],
     exclude: inVirtualTime,
     // Need Java and other releases of ZooKeeper.
-    deferred: ["test/faults/{follow-ensemble,throttling,upgrade}.test.ts"],
+    deferred: ["test/faults/{follow-ensemble,restore,throttling,upgrade}.test.ts"],
     ...ownEnsembles,
     globalSetup: ["test/support/class-sharing.ts"],
     testTimeout: 300_000,
