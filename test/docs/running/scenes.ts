@@ -1,5 +1,6 @@
 import { readFile } from "node:fs/promises";
 import { resolve } from "node:path";
+import { digestAcl, Permission } from "@quorate/core";
 import { Mutex } from "@quorate/lock";
 import { ServiceRegistry } from "@quorate/registry";
 import { CountDownLatch, DoubleBarrier, Queue } from "@quorate/sync";
@@ -264,6 +265,15 @@ export const scenes: Readonly<Record<string, Scene>> = {
   },
   "docs/operating/production.md#tls": { tls: true },
   "docs/operating/production.md#acls": { tls: true, env: (stage) => ({ ...trusted(stage), ZK_PASSWORD: "hush" }) },
+  "docs/operating/production.md#rotating-a-password": {
+    env: () => ({ OLD_PASSWORD: "old", NEW_PASSWORD: "new" }),
+    before: async ({ client }) => {
+      await client.create("/orders", null, { acl: [digestAcl("orders", "old")] });
+      await client.create("/rotated", null, { acl: [digestAcl("orders", "new")] });
+      await client.create("/shared", null, { acl: [digestAcl("orders", "old", Permission.read)] });
+    },
+    shows: /^(changed \/orders\n|no admin permission: \/shared\n){2}$/,
+  },
   "docs/recipes/queues.md#queues": {
     shows: /^migrating 17\n$/,
     meanwhile: async (_, running) => {
