@@ -27,6 +27,8 @@ import { type Binding, type Snapshot, SnapshotFile, type SnapshotNode } from "./
 import { Staleness } from "./staleness.ts";
 import { type ConfigState, type Origin, type Published, publishable } from "./state.ts";
 
+const missingWarningIntervalMs = 60_000;
+
 /** Defines how one kind of configuration is derived from its caches. */
 export interface LiveConfigOptions<Value, From extends Origin> {
   readonly client: Client;
@@ -81,6 +83,7 @@ export class LiveConfig<Value, From extends Origin & { readonly version?: number
   #watching: Promise<void> = Promise.resolve();
   #failure: Error | undefined;
   #isEnded = false;
+  #nextMissingWarningAt = 0;
 
   constructor(options: LiveConfigOptions<Value, From>) {
     this.#options = options;
@@ -338,6 +341,7 @@ export class LiveConfig<Value, From extends Origin & { readonly version?: number
     if (read.kind !== "invalid" || read.reason !== "undecodable") this.#rounding.check(nodes);
     const reading = read.kind === "value" ? publishable(read.value, from) : read;
     if (reading.kind === "value") this.#publish(reading.value);
+    else if (reading.kind === "missing" && !this.isMissing) this.#warnOfMissing(nodes);
     this.isMissing = reading.kind === "missing";
     if (!this.isMissing && this.#opening !== undefined) this.#opening.waitReason = undefined;
     if (reading.kind === "invalid") return this.#handleInvalid(reading, from);
@@ -353,6 +357,18 @@ export class LiveConfig<Value, From extends Origin & { readonly version?: number
     if (byDefault.kind === "invalid") return this.#handleInvalid(byDefault, fallback.from);
     this.#publish(byDefault.value);
     this.#snapshotFile?.save([]);
+  }
+
+  /** Warns that a stored value is gone. A tree does not, because deleting a layer is the way to end a canary. */
+  #warnOfMissing(nodes: readonly SnapshotNode[]): void {
+    const { binding, client, fallback } = this.#options;
+    const hadStoredValue = (this.#latest.value?.source ?? "default") !== "default";
+    const now = timers.performance.now();
+    if (binding.kind === "tree" || !hadStoredValue || now < this.#nextMissingWarningAt) return;
+    this.#nextMissingWarningAt = now + missingWarningIntervalMs;
+    const cause = nodes.length === 0 ? "was deleted" : "is empty";
+    const consequence = fallback === undefined ? "keeping the last valid value" : "using the default";
+    client.logger.warn(`config ${this.#path}: the znode ${cause}; ${consequence}`);
   }
 
   #waitFor(waitReason: string): void {

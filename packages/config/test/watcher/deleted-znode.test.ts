@@ -1,0 +1,60 @@
+import { type Client, connect } from "@quorate/core";
+import { simulate, type World } from "@quorate/testing/simulation";
+import { expect, test } from "vitest";
+import { ConfigTree, ConfigWatcher } from "../../src/index.ts";
+
+/** Runs a test in virtual time, with a configuration at `/app`. */
+function withConfig(callback: (client: Client, warnings: readonly string[], world: World) => Promise<void>) {
+  return simulate({ seed: 1 }, async (world) => {
+    const warnings: string[] = [];
+    const warn = (message: string): void => void (message.startsWith("config ") && warnings.push(message));
+    const logger = { debug() {}, info() {}, error() {}, warn };
+    await using client = await connect(world.ensemble({ members: 1 }).connectString, { logger });
+    await client.create("/app", '{"size":64}');
+    await callback(client, warnings, world);
+  });
+}
+
+test.each([
+  ["was deleted", { default: { size: 4 } }, "using the default"],
+  ["was deleted", { default: { size: 4 }, history: 5 }, "using the default"],
+  ["is empty", { default: { size: 4 } }, "using the default"],
+  ["was deleted", {}, "keeping the last valid value"],
+])("ConfigWatcher warns that its znode %s, with the options %j", (cause, options, consequence) =>
+  withConfig(async (client, warnings, world) => {
+    await using _config = await ConfigWatcher.open(client, "/app", options);
+    await (cause === "is empty" ? client.set("/app", "") : client.delete("/app"));
+    await world.run(1_000);
+    expect(warnings).toEqual([`config /app: the znode ${cause}; ${consequence}`]);
+  }),
+);
+
+test("ConfigWatcher warns once a minute while its znode is repeatedly deleted", () =>
+  withConfig(async (client, warnings, world) => {
+    await using config = await ConfigWatcher.open(client, "/app", { default: { size: 4 } });
+    for (const end = world.now + 90_000; world.now < end; await world.run(1_000)) {
+      await client.delete("/app");
+      await world.run(1_000);
+      await config.set({ size: 64 });
+    }
+    expect(warnings).toHaveLength(2);
+  }));
+
+test("ConfigWatcher logs nothing if it has only ever used the default", () =>
+  withConfig(async (client, warnings, world) => {
+    await using _config = await ConfigWatcher.open(client, "/other", { default: { size: 4 } });
+    await client.create("/other", "");
+    await world.run(1_000);
+    await client.delete("/other");
+    await world.run(1_000);
+    expect(warnings).toEqual([]);
+  }));
+
+test("ConfigTree logs nothing when a canary's layer is deleted", () =>
+  withConfig(async (client, warnings, world) => {
+    await client.create("/canary", '{"size":8}');
+    await using tree = await ConfigTree.open(client, ["/app", "/canary"]);
+    await client.delete("/canary");
+    await world.run(1_000);
+    expect([tree.value, warnings]).toEqual([{ size: 64 }, []]);
+  }));
