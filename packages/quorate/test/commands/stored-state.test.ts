@@ -55,6 +55,22 @@ test("config set and rollback keep as many versions as the stored history, unles
   expect(await kept()).toEqual([24, 25, 26]);
 });
 
+test("config history lists the versions of a deleted znode, and config rollback recreates it", async () => {
+  await write([10, 11, 12], 5);
+  await client.delete("/c/app");
+  expect(await quorate("config", "history", "/c/app")).toMatchObject({ status: 0, stderr: "" });
+  expect(await kept()).toEqual([10, 11, 12]);
+  expect(await quorate("config", "rollback", "/c/app", "7")).toMatchObject({ status: 3 });
+  expect(await quorate("config", "rollback", "/c/app", "1")).toMatchObject({ status: 0, stderr: "" });
+  expect(await textAt("/c/app")).toBe("11");
+});
+
+test("config history and rollback exit with status 3 if neither the znode nor its history exists", async () => {
+  const missing = { status: 3, stderr: expect.stringMatching(/\/c\/app.*no such znode|no such znode.*\/c\/app/) };
+  expect(await quorate("config", "history", "/c/app")).toMatchObject(missing);
+  expect(await quorate("config", "rollback", "/c/app", "0")).toMatchObject(missing);
+});
+
 test("config rollback to the current version says that it wrote nothing", async () => {
   await write([0, 1], 5);
   expect((await quorate("config", "rollback", "/c/app", "1")).stdout).toBe(

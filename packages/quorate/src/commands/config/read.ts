@@ -5,7 +5,14 @@ import { serverCommand, setConnectedAction } from "../../cli/command.ts";
 import { safeLine } from "../../cli/safe-text.ts";
 import { requireStat } from "../../cli/stat.ts";
 import { timeOfDay } from "../../cli/time.ts";
-import { addConfigOptions, type ConfigOptions, openConfig, show, versionJson } from "./store.ts";
+import {
+  addConfigOptions,
+  type ConfigOptions,
+  openConfig,
+  requireConfigOrHistory,
+  show,
+  versionJson,
+} from "./store.ts";
 import { assertReadable, detectFormat } from "./validation.ts";
 
 export function getConfig(): Command {
@@ -84,7 +91,7 @@ export function configHistory(): Command {
     addConfigOptions,
   );
   return setConnectedAction<[string], ConfigOptions>(command, async ({ client, out, signal }, [path], options) => {
-    await requireStat(client, path, signal);
+    await requireConfigOrHistory(client, path, signal);
     await using watcher = await openConfig(client, path, options, { signal, fallback: "", isLenient: true });
     const versions = await watcher.history({ signal });
     if (out.isJson) return out.result(versions.map(json), () => {});

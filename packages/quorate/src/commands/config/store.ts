@@ -1,13 +1,14 @@
 import { gzipSync } from "node:zlib";
 import { type Codec, type ConfigVersion, ConfigWatcher } from "@quorate/config";
-import type { Client } from "@quorate/core";
-import { decompress, utf8 } from "@quorate/core/internal";
+import { type Client, NoNodeError } from "@quorate/core";
+import { decompress, historyPathOf, utf8 } from "@quorate/core/internal";
 import { type ConfigFormat, configFormats } from "@quorate/inspector/parts";
 import { type Command, Option } from "commander";
 import { defaultAuthor } from "../../cli/author.ts";
 import { parseCount } from "../../cli/option-values.ts";
 import type { Output } from "../../cli/output.ts";
 import { safeText } from "../../cli/safe-text.ts";
+import { requireStat } from "../../cli/stat.ts";
 
 export interface ConfigOptions {
   readonly format?: ConfigFormat;
@@ -45,6 +46,14 @@ export function openConfig(
   const codec = textCodec(isLenient);
   const missing = fallback === undefined ? {} : { default: fallback };
   return ConfigWatcher.open(client, path, { codec, history: { keep: keep ?? "stored" }, author, signal, ...missing });
+}
+
+/** A history outlives its znode. @throws NoNodeError if neither exists */
+export async function requireConfigOrHistory(client: Client, path: string, signal: AbortSignal): Promise<void> {
+  await requireStat(client, path, signal).catch(async (error: unknown) => {
+    if (!(error instanceof NoNodeError) || (await client.exists(historyPathOf(path), { signal })) === undefined)
+      throw error;
+  });
 }
 
 export function versionJson(path: string, { value, version, mzxid, author, time }: ConfigVersion<string>): object {

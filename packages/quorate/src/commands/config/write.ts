@@ -12,8 +12,7 @@ import { parseCount } from "../../cli/option-values.ts";
 import { checkRecipePath } from "../../cli/recipe-path.ts";
 import { safeLine } from "../../cli/safe-text.ts";
 import { spawnEditor } from "../../cli/spawn.ts";
-import { requireStat } from "../../cli/stat.ts";
-import { addConfigOptions, type ConfigOptions, openConfig, versionJson } from "./store.ts";
+import { addConfigOptions, type ConfigOptions, openConfig, requireConfigOrHistory, versionJson } from "./store.ts";
 import { assertWritable, detectFormat, fallbackFormat } from "./validation.ts";
 
 interface Options extends ConfigOptions {
@@ -122,7 +121,7 @@ export function rollbackConfig(): Command {
   return setConnectedAction<[string, number], ConfigOptions>(
     command,
     async ({ client, out, signal }, [path, version], options) => {
-      await requireStat(client, path, signal);
+      await requireConfigOrHistory(client, path, signal);
       await using watcher = await openConfig(client, path, options, { signal, fallback: "", isLenient: true });
       const wanted = (await watcher.history({ signal })).find((kept) => kept.version === version);
       // Readers would reject a version that does not parse.
