@@ -1,6 +1,8 @@
-import { formatServer, netTransport } from "@quorate/core";
+import { X509Certificate } from "node:crypto";
+import { formatServer, netTransport, type TlsOptions } from "@quorate/core";
 import type { ServerQuery } from "@quorate/inspector/parts";
 import { quorumOf, reportOf, type ServerReport } from "@quorate/inspector/parts";
+import { isoTime, parseHttpDate, wallClockMs } from "../../cli/time.ts";
 import { type Finding, ok, problem, warning } from "./findings.ts";
 
 const slowResponseMs = 100;
@@ -27,8 +29,8 @@ async function checkServer(query: ServerQuery): Promise<{ findings: Finding[]; r
     };
   }
   const report = await reportOf(query);
-  const by = `${addresses.join(", ")}${aboutTls(query)}`;
-  return { findings: [findingOf(check, by, report, query.tls !== undefined)], report };
+  const by = `${addresses.join(", ")}${report.mode === "unreachable" ? "" : aboutTls(query)}`;
+  return { findings: [findingOf(check, by, report, query.tls)], report };
 }
 
 function aboutTls({ tls }: ServerQuery): string {
@@ -36,15 +38,11 @@ function aboutTls({ tls }: ServerQuery): string {
   return tls.rejectUnauthorized === false ? ", TLS not verified" : ", TLS verified";
 }
 
-function findingOf(check: string, by: string, report: ServerReport, isTls: boolean): Finding {
+function findingOf(check: string, by: string, report: ServerReport, tls: TlsOptions | undefined): Finding {
   const { mode, answerMs = 0, outstanding = 0 } = report;
   if (mode === "unreachable") {
     const why = report.problem ?? "no response";
-    const advice =
-      /TLS/.test(why) || isTls
-        ? "check that this is the TLS port, and that --tls-ca has the server's CA"
-        : "check that the server is running, that this is its client port, that no firewall blocks it, and whether it requires --tls";
-    return problem(check, `${why} (${by})`, advice);
+    return problem(check, `${why} (${by})`, adviceFor(why, tls));
   }
   if (mode === "silent")
     return warning(check, `${report.problem ?? ""} (${by})`, "add srvr to 4lw.commands.whitelist, as in the default");
@@ -64,11 +62,45 @@ function findingOf(check: string, by: string, report: ServerReport, isTls: boole
   return ok(check, about);
 }
 
+/** Names the cause of a failed connection if the error shows it, and otherwise the possible causes. */
+function adviceFor(why: string, tls: TlsOptions | undefined): string {
+  if (why.startsWith("certificate has expired"))
+    return "renew the server's certificate, or the CA that issued it: one has expired by the local clock";
+  // A server's alert does not say why it rejects a certificate: an expired one gets "certificate unknown".
+  if (/^TLS failed: .*alert/.test(why))
+    return (
+      expiryAdvice(tls) ??
+      "the server rejected the handshake; check that --tls-cert is a valid client certificate from a CA that the server trusts, and the server's TLS versions and ciphers"
+    );
+  // At maxClientCnxns, a server closes new connections without a response, as it does after a wrong protocol.
+  if (/closed the connection|socket disconnected|ECONNRESET|EPIPE/.test(why)) {
+    const mismatch =
+      tls === undefined
+        ? "the port requires --tls"
+        : "this is not the TLS port, or the server rejects the client certificate";
+    const causes = `possible causes: this client's address has reached maxClientCnxns; a proxy cannot reach the server; ${mismatch}`;
+    return [expiryAdvice(tls) ?? [], causes].flat().join("; other ");
+  }
+  if (/TLS|certificate/.test(why)) return "check that this is the TLS port, and that --tls-ca has the server's CA";
+  return tls === undefined
+    ? "check that the server is running, that this is its client port, that no firewall blocks it, and whether it requires --tls"
+    : "check that the server is running, that this is its TLS port, and that no firewall blocks it";
+}
+
+/** Undefined unless the client certificate has expired. */
+function expiryAdvice(tls: TlsOptions | undefined): string | undefined {
+  // Node.js 20 has no `validToDate`. The string is in GMT, like an HTTP date.
+  const expiresAt = typeof tls?.cert === "string" ? parseHttpDate(new X509Certificate(tls.cert).validTo) : undefined;
+  if (expiresAt === undefined || expiresAt > wallClockMs()) return undefined;
+  return `renew --tls-cert: the client certificate expired at ${isoTime(expiresAt)}`;
+}
+
 /** Checks the quorum, the number of voting members, and whether versions differ. */
 export function checkEnsemble(reports: readonly ServerReport[]): Finding[] {
   const findings: Finding[] = [];
-  const quorum = quorumOf(reports);
-  if (quorum === "no")
+  if (reports.every(({ mode }) => mode === "unreachable"))
+    findings.push(problem("quorum", "unknown: no server responded", "check the server results above"));
+  else if (quorumOf(reports) === "no")
     findings.push(
       problem(
         "quorum",
