@@ -13,6 +13,7 @@ import { operationChannel, traced } from "../diagnostics/tracing.ts";
 import type { Capability } from "../driver/capability.ts";
 import { InvalidArgumentError } from "../errors/client-errors.ts";
 import { ignoreNoNode, NoNodeError, NotEmptyError } from "../errors/server-errors.ts";
+import { timers } from "../time/timers.ts";
 import { checkAcl } from "../znode/acl.ts";
 import { ancestors, isWithin, joinPath } from "../znode/path.ts";
 import {
@@ -211,7 +212,8 @@ export abstract class ZnodeOperations implements BasicOperations {
   }
 
   /**
-   * Deletes a znode, or with `recursive` its whole subtree.
+   * Deletes a znode, or with `recursive` its whole subtree. That is not atomic: if other clients keep creating children
+   * for 5 seconds, as a running election does, it rejects with NotEmptyError after it has deleted part of the tree.
    *
    * @example
    * ```ts
@@ -361,6 +363,8 @@ export abstract class ZnodeOperations implements BasicOperations {
 /** Deletes a subtree, deepest first. Tolerates other clients creating and deleting descendants concurrently. */
 function deleteRecursively(operations: BasicOperations, path: string, options: VersionOptions): Promise<void> {
   return withWriteDeadline(options, { op: "delete", path }, (callOptions) => {
+    // After one branch has given up, the others must not go on deleting.
+    let refilled: NotEmptyError | undefined;
     const empty = async (node: string): Promise<void> => {
       const names = await operations.children(node, callOptions);
       for (let start = 0; start < names.length; start += maxConcurrentDeletes) {
@@ -370,11 +374,19 @@ function deleteRecursively(operations: BasicOperations, path: string, options: V
       }
     };
     const remove = async (node: string, version?: number): Promise<void> => {
-      for (;;) {
+      let refilledAt = Number.POSITIVE_INFINITY;
+      for (let round = 0; ; round++) {
+        if (refilled !== undefined) throw refilled;
         try {
           return await operations.delete(node, version === undefined ? callOptions : { ...callOptions, version });
         } catch (error) {
           if (!(error instanceof NotEmptyError)) throw error;
+          // The first round does not count, because a large tree takes long to empty.
+          if (round === 1) refilledAt = timers.performance.now();
+          if (round >= refillLimits.rounds && timers.performance.now() - refilledAt > refillLimits.ms) {
+            const reason = `other clients keep creating them, so stop those first; part of ${path} is already deleted`;
+            throw (refilled ??= new NotEmptyError(error.serverCode, { op: "delete", path: node, reason }));
+          }
           await ignoreNoNode(empty(node));
         }
       }
@@ -382,6 +394,9 @@ function deleteRecursively(operations: BasicOperations, path: string, options: V
     return remove(path, options.version);
   });
 }
+
+/** A recursive delete gives up after both. With the rounds alone, it would not outlast a short burst of creates. */
+const refillLimits = { rounds: 10, ms: 5_000 };
 
 /** The maximum number of deletes in flight for each parent. */
 const maxConcurrentDeletes = 128;
