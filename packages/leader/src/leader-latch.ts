@@ -290,13 +290,26 @@ export class LeaderLatch {
 
   async *#oneTerm(term: LatchTerm, stop: AbortSignal, abandon: () => void): AsyncGenerator<LatchTerm, void, undefined> {
     const callbackEnded = new AbortController();
+    const { logger, session } = this.#client;
+    const wait = {
+      ended: callbackEnded.signal,
+      drainTimeoutMs: this.#drainTimeoutMs,
+      subject: this.#subject,
+      logger,
+      ref: false,
+    };
     const handOver = async (): Promise<void> => {
       term.requestStop(stop.reason);
-      const handover = { ended: callbackEnded.signal, drainTimeoutMs: this.#drainTimeoutMs, subject: this.#subject };
-      if (await waitForCallback({ ...handover, logger: this.#client.logger, ref: false })) return;
+      if (await waitForCallback(wait)) return;
       await term[Symbol.asyncDispose]();
       abandon();
     };
+    // A lost term keeps its znode while its session lives. This latch rejoins only after the callback has ended.
+    const releaseIfLost = async (): Promise<void> => {
+      if ((term.signal.reason as LeaseLostError).reason === "released") return;
+      if (!(await waitForCallback({ ...wait, signal: session.signal }))) await term[Symbol.asyncDispose]();
+    };
+    onceAborted(term.signal, () => void releaseIfLost());
     this.#term = term;
     const removeListener = onceAborted(stop, () => void handOver());
     try {

@@ -53,14 +53,14 @@ export function waitForStop({ ended, limitMs, signal, ref = true, onOverdue }: S
   });
 }
 
-interface Handover extends Pick<StopWait, "ended" | "ref"> {
+interface Handover extends Pick<StopWait, "ended" | "ref" | "signal"> {
   readonly drainTimeoutMs: number;
   /** Names the lease in the warning, such as `shard 3 of /shards`. */
   readonly subject: string;
   readonly logger: Logger;
 }
 
-/** `waitForStop()` for the voluntary stop of a leader or a shard. Resolves when the lease may be released. */
+/** `waitForStop()` for a leader or a shard. Resolves when the lease may be released. */
 export function waitForCallback({ drainTimeoutMs: limitMs, subject, logger, ...wait }: Handover): Promise<boolean> {
   const warning = `the callback of ${subject} did not stop within ${limitMs} ms; releasing its lease`;
   return waitForStop({ ...wait, limitMs, onOverdue: () => logger.warn(warning) });
