@@ -7,6 +7,8 @@ import {
   joinPath,
   Notifier,
   onAbort,
+  pause,
+  settledSignal,
   signalOptionNames,
   stoppable,
   validatePath,
@@ -74,6 +76,12 @@ export function watchOwnership(
   });
 }
 
+/**
+ * How long a view waits for a moment without changes, in which its cache is consistent. There may never be one if other
+ * znodes below the path are busy.
+ */
+const maxSettlingMs = 1_000;
+
 async function* ownershipChanges(
   client: Client,
   path: string,
@@ -92,8 +100,10 @@ async function* ownershipChanges(
   });
   listening.catch(() => {});
   try {
+    let quiet = AbortSignal.abort();
     for (let last: Ownership | undefined; !hasEnded; await changed.wait()) {
-      await cache.settled();
+      if (quiet.aborted) quiet = settledSignal(cache.settled());
+      await pause(maxSettlingMs, quiet);
       const now = ownershipIn(cache, path);
       if (last === undefined || !isSame(last, now)) yield now;
       last = now;
