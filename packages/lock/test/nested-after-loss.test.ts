@@ -59,7 +59,8 @@ describe.each([
     await serveAll(a);
     await lose();
     proceed();
-    expect(await served(running)).toMatchObject({ code: "LEASE_LOST", reason });
+    const message = expect.stringContaining("retry the outermost run()");
+    expect(await served(running)).toMatchObject({ code: "LEASE_LOST", reason, message });
     expect([calls, await served(a.client.children("/l"))]).toEqual([0, []]);
   });
 

@@ -18,14 +18,20 @@ type State =
   | { readonly kind: "overdue"; readonly info: Connected; readonly check: Promise<void> };
 
 interface DeadlineHooks {
-  /** No server has confirmed the session in time. Must call `end()`. */
-  passed(): void;
+  /**
+   * No server has confirmed the session in time. Must call `end()`.
+   *
+   * @param pausedMs for how long this process did not run, if the deadline passed during such a pause
+   */
+  passed(pausedMs: number | undefined): void;
   /** A connected session was overdue, but a response has extended its deadline. Must call `startPolling()`. */
   recovered(info: Connected): void;
 }
 
 /** The longest time until a session notices that the machine has slept. Reading `validUntil` notices it immediately. */
 const pollIntervalMs = 250;
+/** A shorter time between two polls is within the delays of a busy process. */
+const minPauseMs = 1_000;
 
 /** Tracks the time after which the servers may have expired a session, and reports when it has passed. */
 export class DeadlineMonitor {
@@ -44,6 +50,8 @@ export class DeadlineMonitor {
   /** The passed deadline that the application has seen. Responses no longer extend it. */
   #finalDeadline: number | undefined;
   #timer: ReturnType<typeof setTimeout> | undefined;
+  /** When the timer was last set. */
+  #polledAt = 0;
 
   constructor(session: DriverSession, marginMs: number | undefined, hooks: DeadlineHooks) {
     this.#session = session;
@@ -123,6 +131,7 @@ export class DeadlineMonitor {
   }
 
   #schedulePoll(info: Connected, leftMs: number): void {
+    this.#polledAt = timers.performance.now();
     this.#timer = timers.setTimeout(() => this.#poll(info), Math.min(clampDelay(leftMs), pollIntervalMs));
     this.#timer.unref();
   }
@@ -144,7 +153,10 @@ export class DeadlineMonitor {
   #check(): void {
     if (!("info" in this.#state)) return;
     const { kind, info } = this.#state;
-    if (this.#timeLeftMs(info) <= 0) return this.#hooks.passed();
+    if (this.#timeLeftMs(info) <= 0) {
+      const sincePollMs = timers.performance.now() - this.#polledAt;
+      return this.#hooks.passed(sincePollMs > minPauseMs ? sincePollMs : undefined);
+    }
     this.#state = { kind: "running", info };
     if (kind === "overdue" && this.#disconnectedAt === undefined) this.#hooks.recovered(info);
     else this.startPolling();

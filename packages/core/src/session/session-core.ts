@@ -100,7 +100,7 @@ export class SessionCore implements Route, SessionLink {
       },
     });
     this.#deadline = new DeadlineMonitor(this.#session, marginMs, {
-      passed: () => this.#lose(deadlinePassed(), false),
+      passed: (pausedMs) => this.#lose(deadlinePassed(pausedMs), false),
       // Calls and watches that found the session overdue continue as after a reconnect.
       recovered: (info) => this.#connected(info),
     });
@@ -397,10 +397,12 @@ function expiredByServer(): SessionExpiredError {
   return new SessionExpiredError("the server reported that the session has expired");
 }
 
-function deadlinePassed(): SessionExpiredError {
-  return new SessionExpiredError("the local deadline passed: no server confirmed the session in time", {
-    endedBy: "deadline",
-  });
+function deadlinePassed(pausedMs: number | undefined): SessionExpiredError {
+  const cause =
+    pausedMs === undefined
+      ? "no server confirmed the session in time"
+      : `this process was paused for ${(pausedMs / 1_000).toFixed(1)} s, for example by a blocked event loop`;
+  return new SessionExpiredError(`the local deadline passed: ${cause}`, { endedBy: "deadline" });
 }
 
 /** Waits until none of the counted requests is in flight. */

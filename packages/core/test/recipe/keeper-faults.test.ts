@@ -356,7 +356,10 @@ describe("when the server rejects a request", () => {
     await run(9_999);
     expect([reasonOf(node), process.logged]).toEqual([
       "present",
-      ["error: failed to delete /n after a failed health check; retrying (NO_AUTH)"],
+      [
+        expect.stringContaining("returned false"),
+        "error: failed to delete /n after a failed health check; retrying (NO_AUTH)",
+      ],
     ]);
     await run(1);
     expect([reasonOf(node), tree.paths]).toEqual(["unhealthy", ["/"]]);
@@ -382,7 +385,10 @@ describe("when the server rejects a request", () => {
     process.isHealthy = false;
     await vi.advanceTimersByTimeAsync(healthIntervalMs);
     await process.session.respondWithError(ErrorCode.THROTTLED_OP);
-    expect(process.logged).toEqual(["warn: failed to maintain /n; retrying (THROTTLED_OP)"]);
+    expect(process.logged).toEqual([
+      expect.stringContaining("returned false"),
+      "warn: failed to maintain /n; retrying (THROTTLED_OP)",
+    ]);
   });
 });
 

@@ -3,6 +3,7 @@ import { checkInteger, checkNumber, invalidArgument } from "../../arguments/rang
 import { pause } from "../../async/abort.ts";
 import { withDeadlineSignal } from "../../async/deadline.ts";
 import { type Logger, silentLogger } from "../../diagnostics/logger.ts";
+import { timers } from "../../time/timers.ts";
 
 /** A periodic check that decides whether the node should exist. Pass only a function to use the default options. */
 export type HealthCheck = HealthCheckOptions | HealthCheckOptions["check"];
@@ -65,6 +66,9 @@ function withResult(before: HealthHistory, hasPassed: boolean, options: HealthCh
   return { isHealthy: before.isHealthy === true && failures < failureThreshold, failures, successes: 0 };
 }
 
+/** A check that flaps logs at most one warning of its results in this time. */
+const warningIntervalMs = 60_000;
+
 /** Runs a health check periodically and applies its thresholds. */
 export class HealthGate {
   #isHealthy: boolean | undefined;
@@ -72,6 +76,10 @@ export class HealthGate {
   readonly #options: HealthCheckOptions;
   readonly #logger: Logger;
   readonly #onChange: () => void;
+  readonly #path: string;
+  /** Whether the log says why the node is unhealthy now. */
+  #isExplained = false;
+  #warnedAt = Number.NEGATIVE_INFINITY;
   readonly #stop = new AbortController();
 
   /** @throws InvalidArgumentError */
@@ -80,6 +88,7 @@ export class HealthGate {
     onChange: () => void,
     logger: Logger = silentLogger,
     history: HealthHistory = noHistory,
+    path = "the node",
   ) {
     const options: HealthCheckOptions = typeof healthCheck === "function" ? { check: healthCheck } : healthCheck;
     if (typeof options?.check !== "function") {
@@ -97,6 +106,7 @@ export class HealthGate {
     this.#history = history;
     this.#options = options;
     this.#logger = logger;
+    this.#path = path;
     this.#onChange = onChange;
     void this.#run(this.#stop.signal);
   }
@@ -117,10 +127,12 @@ export class HealthGate {
   async #run(signal: AbortSignal): Promise<void> {
     const { intervalMs = 5_000 } = this.#options;
     while (!signal.aborted) {
-      const hasPassed = await this.#check(signal);
+      const result = await this.#check(signal);
       if (signal.aborted) return;
-      this.#history = withResult(this.#history, hasPassed, this.#options);
+      this.#history = withResult(this.#history, result === "passed", this.#options);
       const { isHealthy } = this.#history;
+      if (isHealthy === true) this.#isExplained = false;
+      else if (result === "returned-false") this.#explain();
       const hasChanged = isHealthy !== this.#isHealthy;
       this.#isHealthy = isHealthy;
       if (hasChanged) this.#onChange();
@@ -128,15 +140,23 @@ export class HealthGate {
     }
   }
 
-  async #check(signal: AbortSignal): Promise<boolean> {
+  #explain(): void {
+    if (this.#isExplained || timers.performance.now() - this.#warnedAt < warningIntervalMs) return;
+    this.#isExplained = true;
+    this.#warnedAt = timers.performance.now();
+    this.#logger.warn(`the health check of ${this.#path} returned false; its znode is absent until the check passes`);
+  }
+
+  async #check(signal: AbortSignal): Promise<"passed" | "returned-false" | "threw"> {
     const { timeoutMs = 5_000 } = this.#options;
     try {
       const check = async (inner: AbortSignal): Promise<HealthCheckResult> => this.#options.check(inner);
-      return (await withDeadlineSignal({ signal, timeoutMs }, { op: "healthCheck" }, check)) !== false;
+      const result = await withDeadlineSignal({ signal, timeoutMs }, { op: "healthCheck" }, check);
+      return result === false ? "returned-false" : "passed";
     } catch (error) {
       // Log only the first of several consecutive failures.
       if (!signal.aborted && this.#history.failures === 0) this.#logger.warn("health check failed", { error });
-      return false;
+      return "threw";
     }
   }
 }

@@ -111,7 +111,9 @@ export class Keeper {
     this.#gate =
       healthCheck === undefined
         ? undefined
-        : inBackground(() => new HealthGate(healthCheck, () => this.#wakeup.notify(), client.logger, health));
+        : inBackground(
+            () => new HealthGate(healthCheck, () => this.#wakeup.notify(), client.logger, health, creation.path),
+          );
     if (!this.#ownership.hasUniqueName) {
       this.#siblings = new Siblings(client, creation.path, {
         isClosing: () => this.#stop.signal.aborted,
