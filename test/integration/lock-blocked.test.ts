@@ -78,11 +78,11 @@ test.each(["semaphore", "mutex with a delay"] as const)(
   "tryAcquire() of a %s rejects with SESSION_EXPIRED if the deadline passes during the call",
   async (kind) => {
     const path = await preparedPath();
-    const { driver } = blockedAfter("lock-");
+    const { driver } = blockedAfter(kind === "semaphore" ? "lease-" : "lock-");
     await using client = await connect(connectString, { driver, sessionTimeoutMs });
     const lock =
       kind === "semaphore" ? new Semaphore(client, path, { limit: 1 }) : new Mutex(client, path, { lockDelayMs: 1 });
     await expect(lock.tryAcquire()).rejects.toMatchObject({ code: "SESSION_EXPIRED" });
-    await waitForContenders(observer, kind === "semaphore" ? `${path}/locks` : path, 0);
+    await waitForContenders(observer, kind === "semaphore" ? `${path}/leases` : path, 0);
   },
 );
