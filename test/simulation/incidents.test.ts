@@ -1,6 +1,6 @@
 /** Incidents in which work must end or go on, and the log must name the cause. */
 import { type ConnectOptions, connect, wireDriver } from "@quorate/core";
-import { LeaderLatch } from "@quorate/leader";
+import { LeaderLatch, type Term } from "@quorate/leader";
 import { EphemeralNode } from "@quorate/liveness";
 import { ServiceRegistry } from "@quorate/registry";
 import { Shards } from "@quorate/shards";
@@ -87,6 +87,22 @@ it.for(["run", "terms"] as const)("a lost term whose code in %s() hangs is relea
   }),
 );
 
+it("a callback that hangs after its session was lost gets one warning, also if the latch is then aborted", () =>
+  simulate({ seed: 1 }, async (world) => {
+    const ensemble = world.ensemble({ members: 1 });
+    const lines: string[] = [];
+    const client = await connect(ensemble.connectString, logging(lines));
+    const controller = new AbortController();
+    const hang = (term: Term): Promise<void> => {
+      ensemble.kill(1);
+      void term.ended.then(() => sleep(1_000)).then(() => controller.abort());
+      return new Promise(() => {});
+    };
+    const latch = new LeaderLatch(client, "/leader", { drainTimeoutMs: 3_000 });
+    await expect(latch.run(hang, { signal: controller.signal })).rejects.toMatchObject({ code: "ABORTED" });
+    expect(lines.filter((line) => line.includes("did not stop"))).toHaveLength(1);
+  }));
+
 it("shards.watch() yields the new owners while a znode below the path changes in every round trip", () =>
   simulate({ seed: 1 }, async (world) => {
     const { connectString } = world.ensemble({ members: 1 });
@@ -135,6 +151,7 @@ describe("a health check that returns false", () => {
 
 it.for([
   ["a pause", /this process was paused for 30\.\d s/],
+  ["an outage with a short pause", /no server confirmed the session in time/],
   ["an outage", /no server confirmed the session in time/],
 ] as const)("the warning for a session that is lost in %s names that cause", ([cause, expected]) =>
   simulate({ seed: 1 }, async (world) => {
@@ -144,6 +161,11 @@ it.for([
     await world.run("5s");
     if (cause === "a pause") process.pause();
     else ensemble.kill(1);
+    if (cause === "an outage with a short pause") {
+      await world.run("4s");
+      process.pause();
+      world.at(world.now + 4_000, () => process.resume());
+    }
     await world.run("30s");
     if (cause === "a pause") process.resume();
     await world.run("1s");

@@ -21,11 +21,13 @@ import {
   onceAborted,
   peekState,
   resolveDrainTimeoutMs,
+  settledSignal,
   signalOptionNames,
   stoppable,
   suspendedPolicy,
   validatePath,
   waitForCallback,
+  waitForStop,
   warnIfUncommitted,
 } from "@quorate/core/internal";
 import { type CallOptions, type WaitQueue, withDeadline } from "@quorate/core/recipe";
@@ -62,7 +64,8 @@ export interface LeaderLatchOptions {
   readonly priority?: number | undefined;
   /**
    * How long the leader keeps its lease after an abort or `client.drain()`, while its callback or loop body finishes,
-   * in milliseconds. Then the latch logs a warning and resigns. Default 30 000.
+   * in milliseconds. Then the latch logs a warning and resigns. The same limit applies after a lost term. Default
+   * 30 000.
    */
   readonly drainTimeoutMs?: number | undefined;
 }
@@ -101,6 +104,8 @@ export class LeaderLatch {
   readonly #queue: WaitQueue;
   readonly #campaign: Campaign;
   readonly #drainTimeoutMs: number;
+  /** Aborts when the client has closed. */
+  #closed: AbortSignal | undefined;
   #isContending = false;
   #term: LatchTerm | undefined;
 
@@ -290,7 +295,7 @@ export class LeaderLatch {
 
   async *#oneTerm(term: LatchTerm, stop: AbortSignal, abandon: () => void): AsyncGenerator<LatchTerm, void, undefined> {
     const callbackEnded = new AbortController();
-    const { logger, session } = this.#client;
+    const { logger } = this.#client;
     const wait = {
       ended: callbackEnded.signal,
       drainTimeoutMs: this.#drainTimeoutMs,
@@ -298,16 +303,19 @@ export class LeaderLatch {
       logger,
       ref: false,
     };
+    const isLoss = (): boolean => (term.signal.reason as LeaseLostError).reason !== "released";
     const handOver = async (): Promise<void> => {
       term.requestStop(stop.reason);
-      if (await waitForCallback(wait)) return;
+      // After a loss, `releaseIfLost()` logs the warning.
+      if (await (isLoss() ? waitForStop({ ...wait, limitMs: wait.drainTimeoutMs }) : waitForCallback(wait))) return;
       await term[Symbol.asyncDispose]();
       abandon();
     };
     // A lost term keeps its znode while its session lives. This latch rejoins only after the callback has ended.
     const releaseIfLost = async (): Promise<void> => {
-      if ((term.signal.reason as LeaseLostError).reason === "released") return;
-      if (!(await waitForCallback({ ...wait, signal: session.signal }))) await term[Symbol.asyncDispose]();
+      if (!isLoss()) return;
+      this.#closed ??= settledSignal(this.#client.closed);
+      if (!(await waitForCallback({ ...wait, signal: this.#closed }))) await term[Symbol.asyncDispose]();
     };
     onceAborted(term.signal, () => void releaseIfLost());
     this.#term = term;

@@ -52,21 +52,18 @@ export class OwnerScope {
   acquire<Held extends Lease | undefined>(owner: unknown, acquire: () => Promise<Held>): Promise<Held> {
     const isEnclosing = (run: Run): boolean => run.scope === this && run.isActive && Object.is(run.owner, owner);
     const enclosing = contexts.getStore()?.runs.findLast(isEnclosing)?.lease;
-    const acquiring = acquireWithin(enclosing, async () => {
+    return acquireWithin(enclosing, async () => {
       try {
         assertNotLost(enclosing);
         return await acquire();
       } catch (error) {
-        if (error instanceof LeaseLostError) await pause(rejectionDelayMs);
-        throw error;
+        if (!(error instanceof LeaseLostError)) throw error;
+        await pause(rejectionDelayMs);
+        if (enclosing === undefined) throw error;
+        const { message, reason, op, path } = error;
+        const advice = "a nested call cannot acquire it again, so retry the outermost run()";
+        throw new LeaseLostError(`${message}; ${advice}`, { reason, op, path, cause: error });
       }
-    });
-    if (enclosing === undefined) return acquiring;
-    return acquiring.catch((error: unknown) => {
-      if (!(error instanceof LeaseLostError)) throw error;
-      const { message, reason, op, path, cause = error } = error;
-      const advice = "a nested call cannot acquire it again, so retry the outermost run()";
-      throw new LeaseLostError(`${message}; ${advice}`, { reason, op, path, cause });
     });
   }
 

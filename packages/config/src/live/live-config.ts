@@ -27,7 +27,8 @@ import { type Binding, type Snapshot, SnapshotFile, type SnapshotNode } from "./
 import { Staleness } from "./staleness.ts";
 import { type ConfigState, type Origin, type Published, publishable } from "./state.ts";
 
-const missingWarningIntervalMs = 60_000;
+/** One warning would hide that the znode was deleted again just after a rollback. */
+const maxMissingWarningsPerMinute = 3;
 
 /** Defines how one kind of configuration is derived from its caches. */
 export interface LiveConfigOptions<Value, From extends Origin> {
@@ -83,7 +84,8 @@ export class LiveConfig<Value, From extends Origin & { readonly version?: number
   #watching: Promise<void> = Promise.resolve();
   #failure: Error | undefined;
   #isEnded = false;
-  #nextMissingWarningAt = 0;
+  /** The times of the warnings that the znode is missing. */
+  #missingWarnings: number[] = [];
 
   constructor(options: LiveConfigOptions<Value, From>) {
     this.#options = options;
@@ -364,8 +366,10 @@ export class LiveConfig<Value, From extends Origin & { readonly version?: number
     const { binding, client, fallback } = this.#options;
     const hadStoredValue = (this.#latest.value?.source ?? "default") !== "default";
     const now = timers.performance.now();
-    if (binding.kind === "tree" || !hadStoredValue || now < this.#nextMissingWarningAt) return;
-    this.#nextMissingWarningAt = now + missingWarningIntervalMs;
+    this.#missingWarnings = this.#missingWarnings.filter((at) => now - at < 60_000);
+    if (binding.kind === "tree" || !hadStoredValue || this.#missingWarnings.length >= maxMissingWarningsPerMinute)
+      return;
+    this.#missingWarnings.push(now);
     const cause = nodes.length === 0 ? "was deleted" : "is empty";
     const consequence = fallback === undefined ? "keeping the last valid value" : "using the default";
     client.logger.warn(`config ${this.#path}: the znode ${cause}; ${consequence}`);

@@ -29,7 +29,7 @@ test.each([
   }),
 );
 
-test("ConfigWatcher warns once a minute while its znode is repeatedly deleted", () =>
+test("ConfigWatcher warns three times a minute while its znode is repeatedly deleted", () =>
   withConfig(async (client, warnings, world) => {
     await using config = await ConfigWatcher.open(client, "/app", { default: { size: 4 } });
     for (const end = world.now + 90_000; world.now < end; await world.run(1_000)) {
@@ -37,7 +37,7 @@ test("ConfigWatcher warns once a minute while its znode is repeatedly deleted", 
       await world.run(1_000);
       await config.set({ size: 64 });
     }
-    expect(warnings).toHaveLength(2);
+    expect(warnings).toHaveLength(6);
   }));
 
 test("ConfigWatcher logs nothing if it has only ever used the default", () =>

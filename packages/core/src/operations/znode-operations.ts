@@ -213,7 +213,7 @@ export abstract class ZnodeOperations implements BasicOperations {
 
   /**
    * Deletes a znode, or with `recursive` its whole subtree. That is not atomic: if other clients keep creating children
-   * for 5 seconds, as a running election does, it rejects with NotEmptyError after it has deleted part of the tree.
+   * for more than 5 seconds, as a running election does, it rejects with NotEmptyError after it has deleted part of the tree.
    *
    * @example
    * ```ts
@@ -375,6 +375,7 @@ function deleteRecursively(operations: BasicOperations, path: string, options: V
     };
     const remove = async (node: string, version?: number): Promise<void> => {
       let refilledAt = Number.POSITIVE_INFINITY;
+      let listedAt = 0;
       for (let round = 0; ; round++) {
         if (refilled !== undefined) throw refilled;
         try {
@@ -383,10 +384,12 @@ function deleteRecursively(operations: BasicOperations, path: string, options: V
           if (!(error instanceof NotEmptyError)) throw error;
           // The first round does not count, because a large tree takes long to empty.
           if (round === 1) refilledAt = timers.performance.now();
-          if (round >= refillLimits.rounds && timers.performance.now() - refilledAt > refillLimits.ms) {
+          // Children that the last listing missed were created after it.
+          if (listedAt - refilledAt > maxRefillMs) {
             const reason = `other clients keep creating them, so stop those first; part of ${path} is already deleted`;
             throw (refilled ??= new NotEmptyError(error.serverCode, { op: "delete", path: node, reason }));
           }
+          listedAt = timers.performance.now();
           await ignoreNoNode(empty(node));
         }
       }
@@ -395,8 +398,8 @@ function deleteRecursively(operations: BasicOperations, path: string, options: V
   });
 }
 
-/** A recursive delete gives up after both. With the rounds alone, it would not outlast a short burst of creates. */
-const refillLimits = { rounds: 10, ms: 5_000 };
+/** A recursive delete outlasts a burst of creates that is shorter than this. */
+const maxRefillMs = 5_000;
 
 /** The maximum number of deletes in flight for each parent. */
 const maxConcurrentDeletes = 128;

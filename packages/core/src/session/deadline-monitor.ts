@@ -155,7 +155,10 @@ export class DeadlineMonitor {
     const { kind, info } = this.#state;
     if (this.#timeLeftMs(info) <= 0) {
       const sincePollMs = timers.performance.now() - this.#polledAt;
-      return this.#hooks.passed(sincePollMs > minPauseMs ? sincePollMs : undefined);
+      // A short pause is not the cause if the connection was lost before it.
+      const wasDisconnected = (this.#disconnectedAt ?? Number.POSITIVE_INFINITY) <= this.#polledAt;
+      const isPause = sincePollMs > (wasDisconnected ? info.negotiatedTimeoutMs / 2 : minPauseMs);
+      return this.#hooks.passed(isPause ? sincePollMs : undefined);
     }
     this.#state = { kind: "running", info };
     if (kind === "overdue" && this.#disconnectedAt === undefined) this.#hooks.recovered(info);

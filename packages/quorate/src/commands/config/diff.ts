@@ -10,7 +10,7 @@ import { parseCount } from "../../cli/option-values.ts";
 import type { Output } from "../../cli/output.ts";
 import { safeLine, safeText } from "../../cli/safe-text.ts";
 import { requireStat } from "../../cli/stat.ts";
-import { openConfig } from "./store.ts";
+import { openConfig, requireConfigOrHistory } from "./store.ts";
 import { assertWritable } from "./validation.ts";
 
 interface Options {
@@ -62,7 +62,8 @@ export function diffConfig(): Command {
     const { client, out, signal } = run;
     const { file, format } = options;
     if (file !== undefined && to !== undefined) throw new UsageError("specify at most one version with --file");
-    await requireStat(client, path, signal);
+    // Without a second version, the current one is compared.
+    await (to === undefined ? requireStat : requireConfigOrHistory)(client, path, signal);
     await using watcher = await openConfig(client, path, {}, { signal, fallback: "", isLenient: true });
     const versions = await watcher.history({ signal });
     const side = (version: number | undefined, index: number): Side =>
