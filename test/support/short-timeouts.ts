@@ -1,7 +1,7 @@
 /** Makes a failing unit test report within seconds. Only `npm run test:unit` and watch mode load this file. */
 import { expect, vi } from "vitest";
 
-/** These files have tests that take several seconds to pass, so they keep the long timeouts. */
+/** These files have tests that take several seconds to pass, so they get 30 s. */
 const slowFiles = [
   "box-office/test/box-office.embedded",
   "config/test/limits/bad-writes",
@@ -17,9 +17,7 @@ const slowFiles = [
   "tooling/tiers",
 ];
 
-if (slowFiles.some((file) => expect.getState().testPath?.endsWith(`/${file}.test.ts`))) {
-  delete process.env["QUORATE_EVENTUALLY_MS"];
-} else {
-  process.env["QUORATE_EVENTUALLY_MS"] = "4000";
-  vi.setConfig({ testTimeout: 6_000, hookTimeout: 6_000 });
-}
+const isSlow = slowFiles.some((file) => expect.getState().testPath?.endsWith(`/${file}.test.ts`));
+const timeoutMs = isSlow ? 30_000 : 6_000;
+process.env["QUORATE_EVENTUALLY_MS"] = String((timeoutMs * 2) / 3);
+vi.setConfig({ testTimeout: timeoutMs, hookTimeout: timeoutMs });
