@@ -1,5 +1,6 @@
 import type { Lease } from "@quorate/core";
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, vi } from "vitest";
+import { trackSettled } from "../../../test/support/fake/turns.ts";
 import type { ZnodeTree } from "../../../test/support/fake/znode-tree.ts";
 import { Semaphore } from "../src/index.ts";
 import { blocked, outcomeOf, serveUntil } from "./support/calls.ts";
@@ -73,6 +74,18 @@ describe("Semaphore.tryAcquire() for one permit", () => {
   it("leaves a waiter's permits if two clients race for the spare one", async () => {
     await enqueue(4, [3]);
     expect(await race(4)).toEqual([expect.anything(), undefined]);
+  });
+
+  it("returns no lease before a quorum has confirmed the session, if a read-only server counts the permits", async () => {
+    const trying = trackSettled(semaphoreOf(a, 1).tryAcquire());
+    await serveUntil(a, "create2");
+    await a.session.serve(1);
+    await a.session.disconnect();
+    await a.session.connect({ readOnly: true });
+    await vi.advanceTimersByTimeAsync(100);
+    await serveUntil(a, "getChildren", "/s/leases");
+    await a.session.serve(1);
+    expect([trying.state, a.session.open.map(({ operation }) => operation.op)]).toEqual(["pending", ["multi"]]);
   });
 
   it("counts newer permits too if the sequence counter is exhausted", async () => {

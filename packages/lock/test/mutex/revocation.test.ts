@@ -160,6 +160,18 @@ describe("revoke()", () => {
 });
 
 describe("revokeContender()", () => {
+  it("does not replace the copy for a successor that another revoker makes between its two reads", async () => {
+    const [first] = [enqueue("first"), enqueue("second")];
+    const revoking = revokeContender(b.client, first);
+    await b.session.serve(1);
+    tree.delete(first.path);
+    const other = mutexOf(a).revoke();
+    await serveAll(a);
+    await other;
+    await served(revoking);
+    expect(await holder()).toMatchObject({ id: "second", revoked: true });
+  });
+
   it("returns false if the znode has another czxid or is gone, and asks no successor", async () => {
     const [first] = [enqueue("first"), enqueue("second")];
     expect(await served(revokeContender(b.client, { ...first, fencingToken: 1n }))).toBe(false);
