@@ -76,6 +76,7 @@ export { type AbsenceReason, type KeepMode, keepOptions, type NodeState } from "
 export { warnIfUncommitted } from "./recipe/lease/fenced-transaction.ts";
 export { type SuspendedPolicy, suspendedPolicy } from "./recipe/lease/lease.ts";
 export { LeaseLoss } from "./recipe/lease/lease-loss.ts";
+export { isRelease, leaseStatus } from "./recipe/lease/lease-status.ts";
 export { BorrowedLease, LeaseView } from "./recipe/lease/lease-view.ts";
 export { NodeLease, type NodeLeaseOptions } from "./recipe/lease/node-lease.ts";
 export {
@@ -91,7 +92,14 @@ export { attemptWhenConnected, backOff, retryIdempotent, transientRetryDelayMs }
 export { RunTimeout, resolveRunTimeoutMs, settledSignal } from "./recipe/run-timeout.ts";
 export { ServerClock } from "./recipe/server-clock.ts";
 export { confirmSession, readOnOneConnection, seenZxid, znodeExists } from "./recipe/session-reads.ts";
-export { historyName, historyPathOf, isRevokedHolder, revokedHolderPrefix } from "./recipe/shared-layouts.ts";
+export {
+  historyName,
+  historyPathOf,
+  isContenderPath,
+  isProtectedContenderPath,
+  isRevokedHolder,
+  revokedHolderPrefix,
+} from "./recipe/shared-layouts.ts";
 export {
   checkSnapshotOptions,
   chrootOf,

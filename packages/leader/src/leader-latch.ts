@@ -16,6 +16,7 @@ import {
   defineOptions,
   drainOf,
   invalidArgument,
+  isRelease,
   logLateError,
   type OptionNames,
   onceAborted,
@@ -303,7 +304,7 @@ export class LeaderLatch {
       logger,
       ref: false,
     };
-    const isLoss = (): boolean => (term.signal.reason as LeaseLostError).reason !== "released";
+    const isLoss = (): boolean => !isRelease(term.signal.reason);
     const handOver = async (): Promise<void> => {
       term.requestStop(stop.reason);
       // After a loss, `releaseIfLost()` logs the warning.

@@ -1,5 +1,5 @@
 import { type Data, type Lease, LeaseLostError } from "@quorate/core";
-import { bytesOf, LeaseLoss, LeaseView } from "@quorate/core/internal";
+import { bytesOf, LeaseLoss, LeaseView, leaseStatus } from "@quorate/core/internal";
 import { type CallOptions, type NodeLease } from "@quorate/core/recipe";
 
 /**
@@ -45,13 +45,12 @@ export class LatchTerm extends LeaseView implements Term {
 
   /** Checks the clock, like `assertHeld()`. */
   get isHeld(): boolean {
-    return this.#heldError() === undefined;
+    return leaseStatus(this) === "held";
   }
 
   /** Whether the term was lost, resigned or asked to stop. Checks the clock, like `assertHeld()`. */
   get isLost(): boolean {
-    const heldError = this.#heldError();
-    return this.#loss.error !== undefined || (heldError !== undefined && heldError.reason !== "released");
+    return leaseStatus(this) === "lost" || this.#loss.error !== undefined;
   }
 
   override assertHeld(): void {
@@ -80,15 +79,6 @@ export class LatchTerm extends LeaseView implements Term {
 
   protected override beforeRelease(): void {
     this.#resolveEnded();
-  }
-
-  #heldError(): LeaseLostError | undefined {
-    try {
-      this.assertHeld();
-      return undefined;
-    } catch (error) {
-      return error as LeaseLostError;
-    }
   }
 
   #releasedError(detail: string, cause?: unknown): LeaseLostError {

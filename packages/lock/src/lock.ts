@@ -65,13 +65,21 @@ export abstract class Lock<Options extends CallOptions = CallOptions, Held exten
   protected readonly resource: LeasedResource;
   readonly #optionNames: OptionNames<Options>;
   readonly #subject: string;
-  readonly #isNonReentrantMutex: boolean;
+  readonly #nestingRemedy: string;
 
   /**
    * @param optionNames the options that `acquire()` accepts
+   * @param nestingRemedy ends the message of a call that has timed out while its own client holds the lock
    * @throws InvalidArgumentError if the path or an option is invalid
    */
-  constructor(client: Client, path: string, options: LockOptions, optionNames: OptionNames<Options>, kind = "lock") {
+  constructor(
+    client: Client,
+    path: string,
+    options: LockOptions,
+    optionNames: OptionNames<Options>,
+    kind = "lock",
+    nestingRemedy = "",
+  ) {
     checkClient(client, { op: "lock", path });
     validatePath(path, "lock");
     checkObject(options, { op: "lock", path });
@@ -81,9 +89,7 @@ export abstract class Lock<Options extends CallOptions = CallOptions, Held exten
     this.resource = { kind, path };
     this.#optionNames = optionNames;
     this.#subject = `${kind} ${path}`;
-    // A timeout's message suggests `reentrant`, which only Mutex has. MultiLock is also a "lock", but has no `owner`.
-    const isMutex = kind === "lock" && "owner" in optionNames.names;
-    this.#isNonReentrantMutex = isMutex && Reflect.get(options, "reentrant") !== true;
+    this.#nestingRemedy = nestingRemedy;
   }
 
   /**
@@ -202,8 +208,7 @@ export abstract class Lock<Options extends CallOptions = CallOptions, Held exten
       const { op, path, outcome } = error;
       const nesting =
         ". The holder is this client. If this call is nested in the holder's callback, it waits for itself";
-      const remedy = this.#isNonReentrantMutex ? ': see the option "reentrant" of Mutex' : "";
-      const hint = holder.isOwn ? nesting + remedy : "";
+      const hint = holder.isOwn ? nesting + this.#nestingRemedy : "";
       throw new TimeoutError(`${error.message}; ${holder.text}${hint}`, { op, path, outcome });
     });
   }
@@ -215,15 +220,15 @@ async function discard(lease: Lease | undefined): Promise<void> {
 }
 
 /**
- * Classifies an error that occurred while a recipe held a lease internally, before the caller received it.
+ * Handles an error that occurred while a recipe held a lease internally, before the caller received it. It returns only
+ * if the lease was lost while the session is still alive, and the recipe must then enqueue again.
  *
- * @returns true if the lease was lost while the session is still alive; the recipe must then enqueue again
- * @throws the error that ended the session, if that caused the loss
+ * @throws the error; the error that ended the session, if that caused the loss
  */
-export function wasEvicted(error: unknown, session: Session): boolean {
-  if (!(error instanceof LeaseLostError)) return false;
+export function rethrowUnlessEvicted(error: unknown, session: Session, signal: AbortSignal | undefined): undefined {
+  if (signal?.aborted === true || !(error instanceof LeaseLostError)) throw error;
   if (session.signal.aborted) throw session.signal.reason;
-  if (error.reason !== "deadline-passed" && error.reason !== "session-ended") return true;
+  if (error.reason !== "deadline-passed" && error.reason !== "session-ended") return undefined;
   // assertHeld() read the clock and noticed the deadline before the session's own timer fired.
   throw new SessionExpiredError(error.message, { endedBy: "deadline", outcome: "not-applied", cause: error });
 }

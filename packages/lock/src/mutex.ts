@@ -53,7 +53,8 @@ export class Mutex extends Lock<AcquireOptions> {
 
   /** @throws InvalidArgumentError if the path or an option is invalid */
   constructor(client: Client, path: string, options: MutexOptions = {}) {
-    super(client, path, options, acquireOptions);
+    const nestingRemedy = options?.reentrant === true ? "" : ': see the option "reentrant" of Mutex';
+    super(client, path, options, acquireOptions, "lock", nestingRemedy);
     checkOptions(options, mutexOptions, { op: "new Mutex", path });
     const { handOffs, reentrant } = options;
     this.#queue = mutexQueue(path, options);

@@ -1,6 +1,6 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { type Lease, LeaseLostError, type Session } from "@quorate/core";
-import { acquireWithin, isPromise, pause, peek } from "@quorate/core/internal";
+import { acquireWithin, isPromise, leaseStatus, pause } from "@quorate/core/internal";
 import { type CallOptions } from "@quorate/core/recipe";
 import type { LockRunOptions } from "./lock.ts";
 
@@ -54,7 +54,8 @@ export class OwnerScope {
     const enclosing = contexts.getStore()?.runs.findLast(isEnclosing)?.lease;
     return acquireWithin(enclosing, async () => {
       try {
-        assertNotLost(enclosing);
+        // A callback may release or downgrade, and then acquire again.
+        if (enclosing !== undefined && leaseStatus(enclosing) === "lost") enclosing.assertHeld();
         return await acquire();
       } catch (error) {
         if (!(error instanceof LeaseLostError)) throw error;
@@ -78,21 +79,6 @@ export class OwnerScope {
     } finally {
       run.isActive = false;
     }
-  }
-}
-
-/** Throws if the lease was lost. A release is not a loss: a callback may release or downgrade, and then acquire again. */
-function assertNotLost(lease: Lease | undefined): void {
-  if (lease !== undefined && !isReleased(lease)) lease.assertHeld();
-}
-
-/** Whether `release()` was called. The release may still be waiting for earlier calls on the lease. */
-export function isReleased(lease: Lease): boolean {
-  try {
-    peek(() => lease.assertHeld());
-    return false;
-  } catch (error) {
-    return (error as LeaseLostError).reason === "released";
   }
 }
 

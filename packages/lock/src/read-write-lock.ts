@@ -9,9 +9,11 @@ import {
   joinPath,
   type LeasedResource,
   LinkedQueue,
+  leaseStatus,
   nodeName,
   type OptionNames,
   onceAborted,
+  peek,
   sharePosition,
   type TimeoutExtension,
   znodeExists,
@@ -28,7 +30,7 @@ import {
 } from "@quorate/core/recipe";
 import { contenderData, type LockContender, readContenders } from "./contender.ts";
 import { Lock, type LockOptions, type LockRunOptions, lockOptions } from "./lock.ts";
-import { isLostWithZnode, isReleased, OwnerScope, withOwner } from "./owner.ts";
+import { isLostWithZnode, OwnerScope, withOwner } from "./owner.ts";
 import { OwnerAcquisitions } from "./owner-acquisitions.ts";
 
 /** A process that holds a read-write lock or waits for it. */
@@ -206,7 +208,9 @@ export abstract class ModeLock<Held extends Lease = Lease> extends Lock<ReadWrit
     const ownLeases = (): NodeLease[] => holds.flatMap((mode) => mode.of(owner)?.lease ?? []);
     const acquire = (): Promise<Held | undefined> => {
       // A hold that is being released cannot be shared, but the nested holds that delay its release can.
-      const releasing = ownLeases().find(isReleased)?.[Symbol.asyncDispose]();
+      const releasing = ownLeases()
+        .find((lease) => peek(() => leaseStatus(lease)) === "released")
+        ?.[Symbol.asyncDispose]();
       return releasing?.then(() => this.#attempt(session, options)) ?? this.hold(session, options);
     };
     // A try cannot deadlock, so a try to read need not fail because the owner's other read is in flight.

@@ -24,7 +24,7 @@ import {
   type WaitQueue,
 } from "@quorate/core/recipe";
 import { contenderData, type LockContender, readContenders } from "./contender.ts";
-import { Lock, type LockOptions, lockOptions, wasEvicted } from "./lock.ts";
+import { Lock, type LockOptions, lockOptions, rethrowUnlessEvicted } from "./lock.ts";
 import type { AttemptOptions } from "./mutex/layers.ts";
 import { PermitRequest, waiterMarker, wantedByOthers } from "./semaphore/demand.ts";
 import { checkCount, checkLimit, type SharedLimit, withLimit, writeLimit } from "./semaphore/limit.ts";
@@ -223,8 +223,7 @@ export class Semaphore extends Lock<SemaphoreAcquireOptions> {
       }
     } catch (error) {
       await queueLease[Symbol.asyncDispose]();
-      if (signal?.aborted !== true && wasEvicted(error, session)) return undefined;
-      throw error;
+      return rethrowUnlessEvicted(error, session, signal);
     }
     await queueLease[Symbol.asyncDispose]();
     return undefined;

@@ -63,8 +63,8 @@ function entriesOf(editing: Editing, span: Span, before: Members, after: Members
   }
   for (const [key, value] of Object.entries(after)) {
     // A key that has no entry in the text comes from a merge key.
-    const isInherited = Object.hasOwn(before, key);
-    if (last.has(key) || (isInherited && (editing.keepsAliases || isSame(before[key], value)))) continue;
+    const isFromMergeKey = Object.hasOwn(before, key);
+    if (last.has(key) || (isFromMergeKey && (editing.keepsAliases || isSame(before[key], value)))) continue;
     wanted.push({ kind: "new", key, value });
   }
   return wanted;

@@ -1,6 +1,5 @@
 import type { Client } from "@quorate/core";
-import { parentPath, timers } from "@quorate/core/internal";
-import { contenderPath } from "../tree/source.ts";
+import { isProtectedContenderPath, parentPath, timers } from "@quorate/core/internal";
 import { maxLagMs } from "./staleness.ts";
 
 /** Without `timeoutMs` or `signal`, `open()` rejects when one znode has kept changing for this long. */
@@ -45,7 +44,7 @@ export class BusyDetector {
     if (wait === undefined) return undefined;
     const now = timers.performance.now();
     // Each contender has a new name, so its changes count as those of the lock.
-    const path = contenderPath.test(eventPath) ? parentPath(eventPath) : eventPath;
+    const path = isProtectedContenderPath(eventPath) ? parentPath(eventPath) : eventPath;
     const busyMs = recordChange(wait, path, now);
     if (busyMs >= maxLagMs) wait.busyPath = path;
     const { since, busyPath } = wait;

@@ -5,6 +5,7 @@ import {
   DecodedSize,
   type DecodeResult,
   historyName,
+  isProtectedContenderPath,
   isWithin,
   LimitError,
   nodeName,
@@ -84,7 +85,7 @@ export class TreeSource<Value> {
   }
 
   fromSnapshot(nodes: readonly SnapshotNode[], ageMs: number): ConfigState<Value, TreeOrigin> {
-    this.#substitutes = nodes.filter(({ path }) => !contenderPath.test(path));
+    this.#substitutes = nodes.filter(({ path }) => !isProtectedContenderPath(path));
     const layers = this.#roots.map((root) => this.#substitutes.filter(({ path }) => isWithin(path, root)));
     return this.#state(layers, { source: "snapshot", stale: true, ageMs });
   }
@@ -173,13 +174,9 @@ function keyOf(nodes: readonly Node[]): string {
   return hash.digest("base64");
 }
 
-/** Requires the UUID that lock clients put first, because a setting may have a name such as `lease-1700000000`. */
-export const contenderPath: RegExp =
-  /\/(?:_c_)?[\da-f-]{32,}(?:lock-|lease-|(?:p-?\d+-)?latch-|__(?:READ|WRIT|r?lock)__)[\d-]+$/;
-
 /** False for ZooKeeper's own znodes, histories and contenders, which are not part of a configuration. */
 export function isConfig(root: string, path: string): boolean {
-  if (contenderPath.test(path)) return false;
+  if (isProtectedContenderPath(path)) return false;
   const below = `${root === "/" ? path : path.slice(root.length)}/`;
   return !below.includes(`/${historyName}/`) && !(root === "/" && below.startsWith("/zookeeper/"));
 }

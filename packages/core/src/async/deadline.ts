@@ -141,7 +141,7 @@ export function withDeadline<T>(
   extension?: TimeoutExtension,
 ): Promise<T> {
   try {
-    checkNames(options, context);
+    checkOptionNames(options, context);
     if (options.signal === undefined && options.timeoutMs === undefined) return run({});
   } catch (error) {
     return Promise.reject(error);
@@ -183,7 +183,7 @@ export function withCallerSignal<T>(
 /** @throws InvalidArgumentError if an option is unknown, or `signal` or `timeoutMs` is invalid */
 export function checkCallOptions(options: CallOptions, context: ErrorContext): void {
   const { op, path } = context;
-  checkNames(options, context);
+  checkOptionNames(options, context);
   const { signal, timeoutMs } = options;
   if (timeoutMs !== undefined) checkNumber("timeoutMs", timeoutMs, timeoutRange, context);
   // Checks the shape instead of the class, because AbortSignal has other implementations than the global one.
@@ -194,7 +194,7 @@ export function checkCallOptions(options: CallOptions, context: ErrorContext): v
 
 const timeoutRange = { min: 0, max: Number.POSITIVE_INFINITY };
 
-function checkNames(options: CallOptions, { op, path, options: known }: ErrorContext): void {
+function checkOptionNames(options: CallOptions, { op, path, options: known }: ErrorContext): void {
   if (known === undefined) checkObject(options, { op, path });
   else checkOptions(options, known, { op, path });
 }

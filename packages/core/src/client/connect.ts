@@ -68,6 +68,6 @@ export async function connect(servers: string | readonly string[], options: Conn
 function attemptsOf(client: Client | undefined, cause: Error): readonly ConnectAttempt[] {
   if (client === undefined) return [];
   const { failedAttempts, allTrying } = client;
-  const isKnown = (server: string): boolean => failedAttempts.some((attempt) => attempt.server === server);
-  return [...failedAttempts, ...allTrying.filter((server) => !isKnown(server)).map((server) => ({ server, cause }))];
+  const hasFailed = (server: string): boolean => failedAttempts.some((attempt) => attempt.server === server);
+  return [...failedAttempts, ...allTrying.filter((server) => !hasFailed(server)).map((server) => ({ server, cause }))];
 }

@@ -18,3 +18,18 @@ export const revokedHolderPrefix = "__REVOKED__ ";
 export function isRevokedHolder(data: Uint8Array | null): boolean {
   return data !== null && Buffer.from(revokedHolderPrefix).equals(data.subarray(0, revokedHolderPrefix.length));
 }
+
+/** The markers of Quorate, Curator, kazoo and Go clients for locks, semaphores and elections. */
+const marker = "(?:lock-|lease-|(?:p-?\\d+-)?latch-|__(?:READ|WRIT|r?lock)__)";
+const protectedContender = new RegExp(`/(?:_c_)?[\\da-f-]{32,}${marker}[\\d-]+$`);
+const plainContender = new RegExp(`-${marker}-?\\d{10}$`);
+
+/** Requires the UUID that lock clients put first, because other data may have a name such as `lease-1700000000`. */
+export function isProtectedContenderPath(path: string): boolean {
+  return protectedContender.test(path);
+}
+
+/** Also true for a contender with another prefix than a UUID. */
+export function isContenderPath(path: string): boolean {
+  return plainContender.test(path) || protectedContender.test(path);
+}

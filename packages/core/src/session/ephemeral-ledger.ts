@@ -87,7 +87,10 @@ export class EphemeralLedger {
     return this.#isCheckDue;
   }
 
-  /** Undefined if its zxid is unknown, or if it followed a disconnect whose check is still due. */
+  /**
+   * The session's last deletion before the disconnect. If the servers still have it, they were not restored. Undefined if
+   * that proves nothing: its zxid is unknown, or an earlier disconnect has not been checked for a restore yet.
+   */
   get lastDeletion(): LastDeletion | undefined {
     return this.#lastDeletion;
   }
@@ -99,8 +102,8 @@ export class EphemeralLedger {
     // An interrupted check continues with its own zxids: newer ones may have followed a restore.
     if (this.#isCheckDue && this.#lastDeletion?.path === path && this.#lastDeletion.afterZxid === afterZxid) return;
     const untilZxid = this.#link.seenZxid;
-    const isKnown = !this.#isCheckDue && afterZxid !== undefined && untilZxid !== undefined;
-    this.#lastDeletion = isKnown ? { path, afterZxid, untilZxid } : undefined;
+    const hasZxidRange = !this.#isCheckDue && afterZxid !== undefined && untilZxid !== undefined;
+    this.#lastDeletion = hasZxidRange ? { path, afterZxid, untilZxid } : undefined;
     this.#isCheckDue = true;
   }
 

@@ -40,7 +40,7 @@ export function statusOf(error: unknown): number {
 }
 
 export function errorBodyOf(error: unknown): ErrorBody {
-  const isKnown = error instanceof HttpError || QuorateError.isQuorateError(error);
+  const hasCode = error instanceof HttpError || QuorateError.isQuorateError(error);
   const outcome = error instanceof PartialChangeError ? "partial" : hasUnknownOutcome(error) ? "unknown" : undefined;
-  return { code: isKnown ? error.code : "FAILED", message: messageOf(error), ...(outcome && { outcome }) };
+  return { code: hasCode ? error.code : "FAILED", message: messageOf(error), ...(outcome && { outcome }) };
 }

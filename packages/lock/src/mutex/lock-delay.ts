@@ -21,7 +21,7 @@ import {
   unlessAborted,
 } from "@quorate/core/internal";
 import { deleteOwnNode, ignoreNoNode, readNewest, retryInSession } from "@quorate/core/recipe";
-import { wasEvicted } from "../lock.ts";
+import { rethrowUnlessEvicted } from "../lock.ts";
 import type { Attempt, AttemptOptions } from "./layers.ts";
 
 /**
@@ -47,8 +47,7 @@ export function withLockDelay(attempt: Attempt, client: Client, path: string, de
       return lease;
     } catch (error) {
       await lease[Symbol.asyncDispose]();
-      if (signal?.aborted !== true && wasEvicted(error, session)) return undefined;
-      throw error;
+      return rethrowUnlessEvicted(error, session, signal);
     }
   };
 }

@@ -122,9 +122,9 @@ export class InstanceStats {
     if (this.#policy === undefined) return false;
     const { failures, ejectionMs, maxEjectionMs, maxFraction } = this.#policy;
     // After an ejection, one failure is enough for the next one, until a call succeeds.
-    const tolerated = record.ejections > 0 ? 1 : failures;
+    const failuresToEject = record.ejections > 0 ? 1 : failures;
     const isFull = this.ejected(enabled, now).size + 1 > Math.floor(enabled.length * maxFraction);
-    if (record.failures < tolerated || isFull) return false;
+    if (record.failures < failuresToEject || isFull) return false;
     record.ejectedUntil = now + backoffMs(record.ejections, { initialMs: ejectionMs, maxMs: maxEjectionMs, jitter: 0 });
     record.ejections++;
     record.failures = 0;

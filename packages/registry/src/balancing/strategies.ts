@@ -404,7 +404,10 @@ function withNarrowing<Payload>(strategy: Strategy<Payload>, narrowing: Narrowin
   return strategy;
 }
 
-/** The narrowing of a strategy. A custom strategy gets all matching candidates. */
+/**
+ * Returns the function that selects the candidates to offer a strategy when a pick has a filter. For a custom strategy,
+ * it tests every candidate.
+ */
 export function narrowingOf(strategy: Strategy<never>): Narrowing {
   return narrowings.get(strategy) ?? ((candidates, _, matches) => candidates.filter(matches));
 }

@@ -68,7 +68,10 @@ export function recordToken({ token }: ItemName): string | undefined {
   return token?.endsWith(recordSuffix) === true ? token : undefined;
 }
 
-/** Released consumers accept tokens of up to 20 characters: the job id, a move digit and the record suffix. */
+/**
+ * An item's token is its job id, a move digit and the record suffix. It must fit 20 characters, because consumers of
+ * earlier releases ignore an item with a longer one.
+ */
 const jobIdLength = 18;
 /** The values of the move digit are 0 to 9 and a to w, which excludes the record suffix. */
 export const moveDigits = 33;

@@ -3,6 +3,7 @@ import {
   backoffMs,
   describeError,
   drainOf,
+  isRelease,
   linkSignals,
   pause,
   peekState,
@@ -140,7 +141,7 @@ export class Worker<Value> {
         if (item.signal.reason instanceof LeaseLostError) throw item.signal.reason;
       }
     } catch (error) {
-      isLost = !(error instanceof LeaseLostError && error.reason === "released");
+      isLost = !isRelease(error);
       if (isLost) this.#onEndError(item, error);
       await item[Symbol.asyncDispose]();
     }

@@ -26,7 +26,7 @@ export type CreateResult =
       /** Whether the node existed already, so that its data may differ from the given data. */
       readonly isAdopted: boolean;
       /** Whether the znode may be the work of another process or call. */
-      readonly isInherited: boolean;
+      readonly mayBeForeign: boolean;
       /** The server's error, if the node was taken over without the mark that its previous keeper looks for. */
       readonly unmarked?: Error;
     }
@@ -69,7 +69,7 @@ export async function createNode(
       ownership.claimed();
       // A protected create finds its znode after a lost response, possibly much later.
       if (isProtected) await ownership.readEdit(session, created.path, created.stat);
-      return { kind: "present", ...created, isAdopted: false, isInherited: false };
+      return { kind: "present", ...created, isAdopted: false, mayBeForeign: false };
     } catch (caught) {
       // The servers check the parent's ACL first, so this error does not mean that the replacement is gone.
       const error = caught instanceof NoAuthError ? (replacedAfter ?? caught) : caught;
@@ -88,17 +88,17 @@ export async function createNode(
         replacedAfter = undefined;
         continue;
       }
-      const isInherited = !ownership.isUnconfirmed;
+      const mayBeForeign = !ownership.isUnconfirmed;
       if (stat instanceof NoAuthError) {
         const isAdopted = isSessionBound(creation) && (await isOwnEphemeral(session, path));
-        if (isAdopted) return { kind: "present", path, stat: unknownStat, isAdopted, isInherited };
+        if (isAdopted) return { kind: "present", path, stat: unknownStat, isAdopted, mayBeForeign };
         const occupied = new NodeExistsError(error.serverCode, { op: "keep", path, cause: stat });
         return { kind: "occupied", stat: undefined, error: occupied };
       }
       const owner = await ownership.ownerOf(session, stat);
       if (owner === "self") {
-        if (!isInherited || ownership.isIntact(stat)) await ownership.readEdit(session, path, stat);
-        return { kind: "present", path, stat, isAdopted: replacedAfter === undefined, isInherited };
+        if (!mayBeForeign || ownership.isIntact(stat)) await ownership.readEdit(session, path, stat);
+        return { kind: "present", path, stat, isAdopted: replacedAfter === undefined, mayBeForeign };
       }
       if (owner === "other") return { kind: "occupied", stat, error };
       if (ownership.isOfOwnSession(stat) && (await ownership.readEdit(session, path, stat))) {
@@ -114,13 +114,13 @@ export async function createNode(
       try {
         const written = await takeOver(session, creation, data, stat, signal);
         ownership.claimed();
-        return { kind: "present", path, stat: written, isAdopted: false, isInherited: true };
+        return { kind: "present", path, stat: written, isAdopted: false, mayBeForeign: true };
       } catch (failure) {
         if (hasUnknownOutcome(failure)) ownership.unconfirmed(data);
         signal.throwIfAborted();
         if (needsRetry(failure)) continue;
         if (!isPermanentError(failure)) throw failure;
-        return { kind: "present", path, stat, isAdopted: true, isInherited: true, unmarked: failure as Error };
+        return { kind: "present", path, stat, isAdopted: true, mayBeForeign: true, unmarked: failure as Error };
       }
     }
   }

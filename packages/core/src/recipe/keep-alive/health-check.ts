@@ -27,7 +27,7 @@ export interface HealthCheckOptions {
   readonly successThreshold?: number | undefined;
 }
 
-const checkNames: OptionNames<HealthCheckOptions> = defineOptions({
+const healthCheckOptions: OptionNames<HealthCheckOptions> = defineOptions({
   check: true,
   intervalMs: true,
   timeoutMs: true,
@@ -94,7 +94,7 @@ export class HealthGate {
     if (typeof options?.check !== "function") {
       throw invalidArgument("healthCheck.check", "a function", options?.check, { op: "healthCheck" });
     }
-    checkOptions(options, checkNames, { op: "healthCheck" });
+    checkOptions(options, healthCheckOptions, { op: "healthCheck" });
     const { intervalMs = 0, timeoutMs = 0 } = options;
     for (const [option, value] of Object.entries({ intervalMs, timeoutMs })) {
       checkNumber(`healthCheck.${option}`, value, { min: 0, max: Number.POSITIVE_INFINITY }, { op: "healthCheck" });

@@ -87,7 +87,7 @@ export class Keeper {
   #touchedAt = 0;
   #disposal: Disposal = "delete";
   /** Whether the znode may be the work of another process or call. */
-  #isInherited = false;
+  #mayBeForeign = false;
 
   /** @throws InvalidArgumentError */
   constructor(
@@ -309,7 +309,7 @@ export class Keeper {
     const { path, stat } = result;
     this.#node = { session, path };
     this.#wasCreated = true;
-    this.#isInherited = result.isInherited;
+    this.#mayBeForeign = result.mayBeForeign;
     this.#ownership.wrote(stat);
     if (result.unmarked !== undefined) {
       const message = `cannot mark the takeover of ${path}: an older process that is still running may overwrite it`;
@@ -458,7 +458,7 @@ export class Keeper {
   async #remove(session: Session): Promise<true> {
     const node = { session, path: this.#node?.path ?? this.#creation.path };
     if (this.#mayExist && !(this.#ownership.isEphemeral && this.#siblings?.handOver())) {
-      if (this.#disposal === "undo" && this.#isInherited) logLeft(node);
+      if (this.#disposal === "undo" && this.#mayBeForeign) logLeft(node);
       else await removeOwn(node, this.#ownership);
     }
     this.#node = undefined;

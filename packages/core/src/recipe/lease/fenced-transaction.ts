@@ -2,12 +2,12 @@ import { ErrorCode } from "@quorate/protocol";
 import type { Data } from "../../arguments/arguments.ts";
 import { type CallOptions } from "../../async/deadline.ts";
 import type { Logger } from "../../diagnostics/logger.ts";
-import type { LeaseLostError } from "../../errors/client-errors.ts";
 import { errorFromServer, ServerError } from "../../errors/server-errors.ts";
 import type { CreateNodeOptions } from "../../operations/creation.ts";
 import type { Transaction, TransactionResult } from "../../operations/transaction.ts";
 import { peek } from "../../session/peek.ts";
 import type { Lease, LeaseTransaction } from "./lease.ts";
+import { leaseStatus } from "./lease-status.ts";
 
 /** A holder's znode that guards a transaction. */
 export interface Fence {
@@ -37,12 +37,8 @@ type Checked = Pick<Lease, "assertHeld">;
  */
 export function warnIfUncommitted(lease: Checked, subject: string, client: { readonly logger: Logger }): void {
   if (!uncommitted.get(lease) || warnedClients.has(client)) return;
-  try {
-    peek(() => lease.assertHeld());
-  } catch (error) {
-    // After a loss, the callback is right to drop its transaction. A release, such as `ack()`, is not a loss.
-    if ((error as LeaseLostError).reason !== "released") return;
-  }
+  // After a loss, the callback is right to drop its transaction.
+  if (peek(() => leaseStatus(lease)) === "lost") return;
   warnedClients.add(client);
   client.logger.warn(
     `the callback of ${subject} returned with an uncommitted transaction, which writes nothing until you call commit()`,

@@ -82,8 +82,8 @@ export function describeDeadLetters(
 
 /** The job id of a name without a token depends on the stat, which is unknown without read permission. */
 export function describeJob(name: ItemName, znode: CachedNode | undefined): { readonly jobId?: string } {
-  const isKnown = znode !== undefined && (name.token !== undefined || znode.unreadable !== true);
-  return isKnown ? { jobId: jobIdOf(name, znode.stat) } : {};
+  const hasJobId = znode !== undefined && (name.token !== undefined || znode.unreadable !== true);
+  return hasJobId ? { jobId: jobIdOf(name, znode.stat) } : {};
 }
 
 function payloadOf({ data, stat }: CachedNode): NonNullable<FailedItem["payload"]> {

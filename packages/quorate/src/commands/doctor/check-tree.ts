@@ -1,5 +1,5 @@
 import type { Client } from "@quorate/core";
-import { hex, nextSequence, sequenceLimits } from "@quorate/core/internal";
+import { hex, isContenderPath, nextSequence, sequenceLimits } from "@quorate/core/internal";
 import { safeLine } from "../../cli/safe-text.ts";
 import { kindOf } from "../../cli/stat.ts";
 import { readSubtree, type SubtreeNode } from "../../cli/subtree.ts";
@@ -16,9 +16,6 @@ const manyChildren = 10_000;
 const manyEmptyDirectories = 1_000;
 const maxListed = 10;
 const reaperAdvice = "raise the servers' znode.container.maxPerMinute (default 10000)";
-
-/** Matches the contender names of Quorate, Curator, kazoo and Go clients for locks, semaphores and elections. */
-const contenderName = /(?:^|-)(?:lock-|latch-|lease-|__READ__|__WRIT__|__lock__|__rlock__)-?\d{10}$/;
 
 /** Finds orphaned contenders, and znodes that are close to server or client limits. */
 export async function checkTree(client: Client, options: TreeCheckOptions): Promise<Finding[]> {
@@ -47,7 +44,7 @@ export async function checkTree(client: Client, options: TreeCheckOptions): Prom
 }
 
 function orphans(nodes: readonly SubtreeNode[]): Finding[] {
-  const contenders = nodes.filter(({ path }) => contenderName.test(path));
+  const contenders = nodes.filter(({ path }) => isContenderPath(path));
   const isPersistent = ({ stat }: SubtreeNode): boolean => kindOf(stat) !== "ephemeral";
   const persistent = contenders.filter(isPersistent);
   const bySession = new Map<string, string[]>();
