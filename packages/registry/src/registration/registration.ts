@@ -15,6 +15,7 @@ import {
   type KeepMode,
   type NodeState,
   type OptionNames,
+  peek,
   validatePath,
 } from "@quorate/core/internal";
 import { type CallOptions, EphemeralNode } from "@quorate/core/recipe";
@@ -110,7 +111,8 @@ export class Registration<Payload = unknown> implements AsyncDisposable {
 
   /** The instance with its latest details, including an operator's `enabled`. The servers may not have them yet. */
   get instance(): ServiceInstance<Payload> {
-    const { state, data } = this.#node;
+    const { data } = this.#node;
+    const state = peek(() => this.#node.state);
     const { path } = state.kind === "present" ? state : this.#instance;
     return { ...this.#instance, path, enabled: this.#adapter.isEnabled(data) };
   }
