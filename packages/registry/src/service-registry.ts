@@ -29,14 +29,14 @@ import {
   registerOptions,
 } from "./registration/registration.ts";
 
-export interface RegistryOptions<Payload = unknown> {
+export interface RegistryOptions<Payload = unknown, Input = never> {
   /** The parent znode of all services. Default `/services`, as in Spring Cloud. */
   readonly basePath?: string | undefined;
   /**
    * Validates payloads and determines their type. Applies to all services without a schema of their own. Default: no
    * validation.
    */
-  readonly schema?: PayloadSchema<Payload> | undefined;
+  readonly schema?: PayloadSchema<Payload> | PayloadSchema<Payload, Input> | undefined;
   /**
    * Writes payloads as Spring Cloud Zookeeper's `ZookeeperInstance`, so that Spring reads their fields as `metadata`
    * and skips drained instances. Every Java service that reads such an entry needs that class. Default false: any Java
@@ -77,6 +77,9 @@ const discoverOptions: OptionNames<DiscoverOptions> = defineCallOptions({
  * at `<basePath>/<name>/<id>`. A registry uses one server-side watch on the base path, and reads only the services that
  * it has discovered.
  *
+ * @typeParam Payload the schema's output type, which discovered instances have
+ * @typeParam Input the schema's input type, which `register()` and `update()` accept
+ *
  * @example
  * ```ts
  * await using registry = new ServiceRegistry(client);
@@ -86,7 +89,7 @@ const discoverOptions: OptionNames<DiscoverOptions> = defineCallOptions({
  * const response = await orders.run((instance) => fetch(orders.resolve(instance, { path: "orders/1" })));
  * ```
  */
-export class ServiceRegistry<Payload = unknown> implements AsyncDisposable {
+export class ServiceRegistry<Payload = unknown, Input = never> implements AsyncDisposable {
   readonly basePath: string;
   readonly #client: Client;
   readonly #options: RegistryOptions<Payload>;
@@ -102,7 +105,7 @@ export class ServiceRegistry<Payload = unknown> implements AsyncDisposable {
   readonly #registered = new Set<string>();
 
   /** @throws InvalidArgumentError on an invalid path */
-  constructor(client: Client, options: RegistryOptions<Payload> = {}) {
+  constructor(client: Client, options: RegistryOptions<Payload, Input> = {}) {
     checkClient(client, { op: "new ServiceRegistry" });
     checkOptions(options, registryOptions, { op: "new ServiceRegistry" });
     const { basePath = "/services", random = systemRandom } = options;
@@ -141,7 +144,9 @@ export class ServiceRegistry<Payload = unknown> implements AsyncDisposable {
    *   instance has the id; NoAuthError, TooLargeError and other permanent errors; TimeoutError; AbortedError;
    *   ClosedError
    */
-  async register<Own = Payload>(options: RegisterOptions<Own>): Promise<Registration<Own>> {
+  async register<Own = Payload, OwnInput = Input>(
+    options: RegisterOptions<Own, OwnInput>,
+  ): Promise<Registration<Own, OwnInput>> {
     checkOptions(options, registerOptions, { op: "register" });
     const { id = this.#random.uuid() } = options;
     const path = pathOf(pathOf(this.basePath, options.name, "name"), id, "id");
@@ -151,7 +156,7 @@ export class ServiceRegistry<Payload = unknown> implements AsyncDisposable {
     }
     this.#registered.add(path);
     try {
-      const register = (inner: CallOptions) => this.#register({ ...options, id, ...inner });
+      const register = (inner: CallOptions) => this.#register({ ...(options as RegisterOptions<Own>), id, ...inner });
       const discard = (late: Registration<Own>) => late.close();
       const context = { op: "register", path };
       const open = (outer: CallOptions) =>

@@ -217,9 +217,9 @@ function jsonOf(payload: unknown, path: string, op: string): unknown {
 
 /**
  * Any Standard Schema, such as a zod, valibot or arktype schema. It must be synchronous, because entries are decoded
- * synchronously.
+ * synchronously. `Payload` is its output type.
  */
-export type PayloadSchema<Payload = unknown> = StandardSchemaV1<unknown, Payload>;
+export type PayloadSchema<Payload = unknown, Input = unknown> = StandardSchemaV1<Input, Payload>;
 
 /** @throws InvalidEntryError */
 export function validPayload<Payload>(

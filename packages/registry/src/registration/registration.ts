@@ -40,8 +40,10 @@ const modes: Record<ServiceType, KeepMode> = {
  *
  * If an operator changes `enabled` in the entry, the registration keeps that value until the operator or `update()`
  * sets it again.
+ *
+ * @typeParam Input the schema's input type, which `update()` accepts besides `Payload`
  */
-export class Registration<Payload = unknown> implements AsyncDisposable {
+export class Registration<Payload = unknown, Input = never> implements AsyncDisposable {
   readonly #client: Client;
   readonly #node: EphemeralNode;
   readonly #adapter: EntryAdapter;
@@ -153,7 +155,7 @@ export class Registration<Payload = unknown> implements AsyncDisposable {
    * @throws InvalidArgumentError; InvalidEntryError if the payload fails validation; TooLargeError or NoAuthError, in
    *   which case the entry is unchanged; TimeoutError; AbortedError; ClosedError
    */
-  async update(details: InstanceDetails<Payload>, options: CallOptions = {}): Promise<void> {
+  async update(details: InstanceDetails<Payload | Input>, options: CallOptions = {}): Promise<void> {
     checkOptions(details, detailOptions, { op: "update", path: this.#instance.path });
     checkOptions(options, callOptionNames, { op: "update", path: this.#instance.path });
     const before = this.#instance;
@@ -253,7 +255,9 @@ const detailOptions: OptionNames<InstanceDetails & ServiceInstance> = defineOpti
 });
 
 /** The options of `register()`. `signal` and `timeoutMs` apply only to the initial registration. */
-export interface RegisterOptions<Payload = unknown> extends InstanceDetails<Payload>, CallOptions {
+export interface RegisterOptions<Payload = unknown, Input = never>
+  extends InstanceDetails<Payload | NoInfer<Input>>,
+    CallOptions {
   /** The service's name. It must be a single path component. */
   readonly name: string;
   /** The instance's id. It must be a single path component. Default: a random UUID. */
@@ -263,7 +267,7 @@ export interface RegisterOptions<Payload = unknown> extends InstanceDetails<Payl
   /** The instance is registered only while this check passes. Default: no check. */
   readonly healthCheck?: HealthCheck | undefined;
   /** Validates the payload. Default: the registry's schema. */
-  readonly schema?: PayloadSchema<Payload> | undefined;
+  readonly schema?: PayloadSchema<Payload> | PayloadSchema<Payload, Input> | undefined;
   /** Whether to write Spring Cloud's payload and a default `uriSpec`. Default: the registry's `springCloud` option. */
   readonly springCloud?: boolean | undefined;
   /** The ACL of the znode and of any missing parents. Default: the client's `acl` option. */

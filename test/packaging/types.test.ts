@@ -1,0 +1,165 @@
+import { readFile } from "node:fs/promises";
+import { afterAll, beforeAll, describe, expect, inject, test } from "vitest";
+import { Consumer } from "./consumer.ts";
+
+const oldest = "5.6.2";
+const compilers = [oldest, "7.0.2"];
+const tarballs = inject("tarballs").filter(({ name }) =>
+  /^@quorate\/(protocol|core|lock|leader|config|registry|liveness|sync|shards|schedule)$/.test(name),
+);
+let consumer: Consumer;
+
+// Only the published declarations show what compiles for users: in the sources, private fields affect assignability.
+beforeAll(async () => {
+  consumer = await Consumer.install({
+    ...Object.fromEntries(tarballs.map(({ name, file }) => [name, `file:${file}`])),
+    zod: "4.6.7",
+  });
+  const typescripts = compilers.map((version) => `typescript-${version}@npm:typescript@${version}`);
+  await consumer.run("npm", "install", "--no-save", "--force", "@types/node@20", ...typescripts);
+});
+
+afterAll(() => consumer?.[Symbol.asyncDispose]());
+
+/** Rejects with the compiler's errors. */
+async function compile(version: string, program: string, skipLibCheck = true): Promise<void> {
+  const compilerOptions = {
+    module: "nodenext",
+    target: "es2022",
+    lib: ["es2023"],
+    types: ["node"],
+    strict: true,
+    noEmit: true,
+    skipLibCheck,
+  };
+  await consumer.write("tsconfig.json", JSON.stringify({ compilerOptions, files: ["program.ts"] }));
+  await consumer.write("program.ts", program);
+  await consumer.run(process.execPath, `node_modules/typescript-${version}/bin/tsc`, "-p", ".");
+}
+
+const schemas = `
+  import { type Client, type InstanceDetails, type PayloadSchema, type RegisterOptions } from "@quorate/registry";
+  import { type Registration, type RegistryOptions, type Service, ServiceRegistry } from "@quorate/registry";
+  import * as z from "zod";
+
+  declare const client: Client;
+  const name = "orders";
+  const schema = z.object({ zone: z.string(), weight: z.number().default(1), tag: z.string().optional() });
+  type Output = z.output<typeof schema>;
+  const parsing = z.object({ weight: z.string().transform(Number) });
+  type Parsed = z.output<typeof parsing>;
+  const plain = new ServiceRegistry(client);
+  const typed = new ServiceRegistry(client, { schema });
+  const parsed = new ServiceRegistry(client, { schema: parsing });
+`;
+
+test("Getting started names the oldest tested TypeScript", async () => {
+  expect(await readFile("docs/getting-started.md", "utf8")).toContain(
+    `TypeScript ${oldest.replace(/\.\d+$/, "")} or later`,
+  );
+});
+
+describe.for(compilers)("TypeScript %s", (version) => {
+  test("accepts the packages' declarations, and checks the values of watch()", async () => {
+    const program = `
+      ${tarballs.map(({ name }) => `import "${name}";`).join("\n")}
+      import type { Client } from "@quorate/core";
+      import type { ConfigWatcher } from "@quorate/config";
+
+      declare const client: Client;
+      declare const config: ConfigWatcher<{ size: number }>;
+      for await (const event of client.watch("/orders")) {
+        // @ts-expect-error
+        event.missing;
+      }
+      for await (const value of config.watch()) {
+        // @ts-expect-error
+        value.missing;
+      }
+    `;
+    await compile(version, program, false);
+  });
+
+  test("compiles a program with the registry's released type arguments, annotations and subclasses", async () => {
+    const program = `
+      const payload = { zone: "a", weight: 2 };
+      const explicit = new ServiceRegistry<Parsed>(client, { schema: parsing });
+      const annotated: ServiceRegistry<Parsed> = new ServiceRegistry(client, { schema: parsing });
+      const registries: [ServiceRegistry<Parsed>, typeof parsed] = [parsed, explicit];
+      const options: RegistryOptions<Parsed> = { schema: parsing };
+      const stored: PayloadSchema<Parsed> | undefined = options.schema;
+      const service: Service<Parsed> = await new ServiceRegistry(client, options).discover(name);
+      (await typed.discover(name)).instances[0]?.payload.weight.toFixed();
+
+      const own = await typed.register({ name, payload: { ...payload, extra: true } });
+      own.instance.payload.weight.toFixed(Number(own.instance.payload.extra));
+      await own.update({ ...own.instance, payload: { ...payload, extra: false } });
+      const ofCall = await plain.register({ name, schema, payload });
+      ofCall.instance.payload.weight.toFixed();
+      const all: Registration[] = [own, ofCall, await parsed.register({ name, payload: { weight: "2" } })];
+      const outputs: Registration<Output>[] = [own, ofCall, await typed.register({ name, payload })];
+      outputs.push(await plain.register<Output>({ name, schema, payload }));
+      let replaced = await typed.register({ name, payload });
+      replaced = await plain.register({ name, payload });
+      const other = new ServiceRegistry(client, { schema: z.object({ weight: z.boolean().transform(Number) }) });
+      let sameOutput = await parsed.register({ name });
+      sameOutput = await other.register({ name });
+      for (const each of [parsed, explicit, other]) await each.register({ name });
+      for (const each of [own, ofCall, replaced]) await each.update({ enabled: false });
+      const request: RegisterOptions<Output> = { name, schema, payload };
+      const details: InstanceDetails<Output> = request;
+      await (await typed.register(request)).update(details);
+      const bound: (options: RegisterOptions<Output>) => Promise<Registration<Output>> = typed.register.bind(typed);
+      const awaited: Awaited<ReturnType<typeof typed.register>> = own;
+      const forward = (...args: Parameters<typeof typed.register>): Promise<Registration> => typed.register(...args);
+
+      async function enter<P>(registry: ServiceRegistry<P>, payload: P): Promise<P> {
+        const registration: Registration<P> = await registry.register({ name, payload });
+        await registration.update({ payload });
+        return registration.instance.payload;
+      }
+      (await enter(typed, payload)).weight.toFixed();
+
+      class Logging<P> extends ServiceRegistry<P> {
+        override async register<Own = P>(options: RegisterOptions<Own>): Promise<Registration<Own>> {
+          return super.register({ ...options, port: 80 });
+        }
+      }
+      class Fixed extends ServiceRegistry<Parsed> {
+        constructor() {
+          super(client, { schema: parsing });
+        }
+      }
+      const subclasses: (typeof parsed)[] = [new Logging(client, { schema: parsing }), new Fixed()];
+    `;
+    await compile(version, schemas + program);
+  });
+
+  test("accepts the schema's input form and an added optional field in register() and update()", async () => {
+    const program = `
+      const ofRegistry = await typed.register({ name, payload: { zone: "a" } });
+      await ofRegistry.update({ payload: { zone: "a", tag: "canary" } });
+      const ofCall = await plain.register({ name, schema, payload: { zone: "a" } });
+      await ofCall.update({ payload: { zone: "a", tag: "canary" } });
+      const complete = await plain.register({ name, schema, payload: { zone: "a", weight: 2 } });
+      await complete.update({ payload: { zone: "b" } });
+      const transformed = await typed.register({ name, schema: parsing, payload: { weight: "2" } });
+      await transformed.update({ payload: { weight: "3" } });
+      await (await parsed.register({ name })).update({ payload: { weight: "3" } });
+      const annotated: ServiceRegistry<Output, z.input<typeof schema>> = typed;
+      await (await annotated.register({ name, payload: { zone: "a" } })).update({ payload: { zone: "a", weight: 2 } });
+    `;
+    await compile(version, schemas + program);
+  });
+
+  test("rejects a payload of the wrong type in register() and update()", async () => {
+    const calls = [
+      "plain.register({ name, schema, payload: { zone: 1 } })",
+      '(await typed.register({ name, payload: { zone: "a" } })).update({ payload: { zone: 1 } })',
+      '(await typed.register({ name, payload: { zone: "a" } })).update({ payload: { zone: "a", tga: "b" } })',
+      '(await plain.register({ name, payload: { zone: "a" } })).update({ payload: { zone: 1 } })',
+      '(await typed.register({ name, schema: parsing, payload: { weight: "2" } })).update({ payload: { zone: "a" } })',
+    ];
+    await compile(version, schemas + calls.map((call) => `// @ts-expect-error\nawait ${call};`).join("\n"));
+  });
+});
