@@ -220,6 +220,14 @@ export const expiries: Readonly<Record<string, Expiry>> = {
   ),
   "docs/recipes/liveness.md#alive-suspected-dead": reports(joins("/alive/newcomer"), "/alive/newcomer alive"),
   "docs/reference/locks.md#revocation": keeps("/locks/invoices/", requests()),
+  "docs/reference/migrating.md#the-role-at-startup": keeps("/leaders/feed/", {
+    ready: (_, running) => running.waitForOutput("started as a follower"),
+    continues: async ({ client }) => {
+      const latch = new LeaderLatch(client, "/leaders/feed");
+      await eventually(async () => (await latch.participants()).length === 2);
+    },
+  }),
+  "docs/reference/migrating.md#from-consul-or-vault": leadsAgain,
   "docs/recipes/queues.md#queues": {
     ready: (_, running) => running.waitForOutput("migrating 17"),
     continues: async ({ client }, running) => {

@@ -1,6 +1,7 @@
 import { readFile } from "node:fs/promises";
 import { resolve } from "node:path";
 import { digestAcl, Permission } from "@quorate/core";
+import { LeaderLatch } from "@quorate/leader";
 import { Mutex } from "@quorate/lock";
 import { ServiceRegistry } from "@quorate/registry";
 import { CountDownLatch, DoubleBarrier, Queue } from "@quorate/sync";
@@ -197,6 +198,28 @@ export const scenes: Readonly<Record<string, Scene>> = {
   },
   "docs/reference/drivers.md#drivers": { shows: /^false\n$/ },
   "docs/reference/errors.md#troubleshooting-by-error-code": { before: znodes("/orders") },
+  "docs/reference/migrating.md#reentrancy-by-key": { shows: /^holding the lock twice\n0 keys in use\n$/ },
+  "docs/reference/migrating.md#the-role-at-startup": {
+    before: ({ client }) => new LeaderLatch(client, "/leaders/feed", { id: "first" }).terms().next(),
+    ...stopsAfter("started", /^started as a follower of first\n$/),
+  },
+  "docs/reference/migrating.md#from-consul-or-vault": {
+    meanwhile: async (stage, running) => {
+      const latch = new LeaderLatch(stage.client, "/leaders/feed");
+      await running.waitForOutput("leading");
+      stage.isStalled = true;
+      await latch.run(async () => {
+        // The sample checks its health twice more, and does not rejoin.
+        const { requests } = stage;
+        await eventually(() => stage.requests >= requests + 2);
+        expect(await latch.participants()).toHaveLength(1);
+      });
+      stage.isStalled = false;
+      await running.waitForOutput("stopping\nleading");
+      running.kill("SIGTERM");
+    },
+    shows: /^(leading\nstopping\n){2,}$/,
+  },
   // Nest's logger prints the registry's warning about the stage's loopback address.
   "docs/operating/frameworks.md#nestjs": {
     env: anyPort,
