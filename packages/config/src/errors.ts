@@ -8,12 +8,23 @@ export class ConfigInvalidError extends InvalidValueError {
   readonly code = "CONFIG_INVALID";
   /** The version of the znode with the value; undefined for a new value. */
   readonly version: number | undefined;
-  readonly mzxid: bigint | undefined;
+  readonly #mzxid: bigint | undefined;
 
   constructor(about: string, invalid: InvalidValueDetails, details: QuorateErrorDetails = {}) {
     super(about, { ...invalid, ...details });
     this.version = invalid.version;
-    this.mzxid = invalid.mzxid;
+    this.#mzxid = invalid.mzxid;
+  }
+
+  // A getter, because test runners copy an error's own properties into JSON, which cannot hold a bigint.
+  /** The zxid of the write that stored the value; undefined for a new value. */
+  get mzxid(): bigint | undefined {
+    return this.#mzxid;
+  }
+
+  /** The error's fields and message, with `mzxid` as a decimal string. */
+  toJSON(): object {
+    return Object.assign({ message: this.message, mzxid: this.mzxid?.toString() }, this);
   }
 }
 

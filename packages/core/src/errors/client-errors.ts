@@ -89,6 +89,11 @@ export class ConnectError extends QuorateError {
   constructor(message: string, details: QuorateErrorDetails & { readonly attempts: readonly ConnectAttempt[] }) {
     super(message, { ...details, retryable: true });
     this.attempts = details.attempts;
+    // Node.js adds a circular `cert` to a TLS name mismatch, which JSON cannot hold. A toJSON() would not be enough:
+    // Jest's workers copy an error without its prototype.
+    for (const { cause } of this.attempts ?? []) {
+      if (Object.hasOwn(cause ?? {}, "cert")) Reflect.defineProperty(cause, "cert", { enumerable: false });
+    }
   }
 }
 
