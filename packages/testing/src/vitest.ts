@@ -2,6 +2,8 @@
 import type { TestAPI } from "vitest" with { "resolution-mode": "import" };
 import { test as vitestTest } from "vitest";
 import { TestZooKeeper, type TestZooKeeperOptions } from "./embedded/harness/test-zookeeper.ts";
+import { EmbeddedServerError } from "./errors.ts";
+import { findVersionProblem } from "./peer-version.ts";
 
 /** The fixtures of tests made with `zookeeperTest`. */
 export interface ZooKeeperFixtures {
@@ -27,10 +29,14 @@ export interface ZooKeeperFixtures {
  * such as a client opened in `beforeAll`, do not count. Does not work with `test.concurrent`.
  *
  * @param options the options, or a function that is called once per file, for example to use vitest's `inject`
+ * @throws EmbeddedServerError if vitest is older than 3.2
  */
 export function zookeeperTest(
   options: TestZooKeeperOptions | (() => TestZooKeeperOptions) = {},
 ): TestAPI<ZooKeeperFixtures> {
+  // Older versions ignore `scope`, and would start a server for each test.
+  const problem = findVersionProblem("vitest", "3.2.0");
+  if (problem !== undefined) throw new EmbeddedServerError(problem);
   return vitestTest.extend<ZooKeeperFixtures>({
     zookeeper: [
       // oxlint-disable-next-line no-empty-pattern -- vitest reads the fixtures that are needed off the pattern

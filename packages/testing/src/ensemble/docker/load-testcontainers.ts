@@ -1,10 +1,11 @@
 import { EnsembleError } from "../../errors.ts";
+import { findVersionProblem } from "../../peer-version.ts";
 
 /**
  * Testcontainers is larger than all of Quorate, so it is an optional peer. Its later versions do not load on Node.js
  * 20.
  */
-const advice = "npm install testcontainers (on Node.js 20: npm install --save-exact testcontainers@12.0.1)";
+const advice = "npm install testcontainers@latest (on Node.js 20: npm install --save-exact testcontainers@12.0.1)";
 
 /** Why Testcontainers cannot be used, and how to fix that. */
 export interface DockerPackageProblem {
@@ -18,6 +19,8 @@ export interface DockerPackageProblem {
 export async function tryDockerPackage<T>(
   load: () => Promise<T>,
 ): Promise<{ readonly module: T } | { readonly problem: DockerPackageProblem }> {
+  const cause = findVersionProblem("testcontainers", "12.0.1");
+  if (cause !== undefined) return { problem: { cause, advice, isInstalled: true, error: undefined } };
   try {
     return { module: await load() };
   } catch (error) {
