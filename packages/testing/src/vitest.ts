@@ -51,10 +51,11 @@ export function zookeeperTest(
       { scope: "file" },
     ],
     zookeeperLeaks: [
-      async ({ zookeeper }, use) => {
+      async ({ zookeeper, onTestFinished }, use) => {
         const check = await zookeeper.checkLeaks();
+        // These hooks run after the fixtures' teardown and in reverse order, so the check runs last. 0: no timeout.
+        onTestFinished(() => check.verify(), 0);
         await use();
-        await check.verify();
       },
       { auto: true },
     ],

@@ -442,6 +442,7 @@ export const scenes: Readonly<Record<string, Scene>> = {
   "packages/sync/README.md#quoratesync": { meanwhile: fourMembers(1), shows: /^\[\]\n$/ },
   "docs/testing/simulation.md#in-a-test-runner": { by: [process.execPath, "--test"], shows: /^[#ℹ] pass 1$/m },
   "docs/testing/test-runners.md#vitest": { by: vitest, extension: ".spec.ts", shows: /1 passed/ },
+  "docs/testing/test-runners.md#the-leak-check": { by: vitest, extension: ".spec.ts", shows: /1 passed/ },
   "docs/testing/test-runners.md#an-empty-tree-for-each-test": { by: vitest, extension: ".spec.ts", shows: /2 passed/ },
   "docs/testing/test-runners.md#other-runners": { by: [process.execPath, "--test"], shows: /^[#ℹ] pass 2$/m },
 };

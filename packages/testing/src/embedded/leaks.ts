@@ -33,6 +33,6 @@ export function describeLeaks({ sessions, watches, ephemerals }: Leaks): string 
   ].join("\n");
 }
 
-function hex(sessionId: bigint): string {
+export function hex(sessionId: bigint): string {
   return `0x${sessionId.toString(16)}`;
 }

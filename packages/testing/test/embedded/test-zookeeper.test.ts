@@ -1,9 +1,11 @@
 import { connect } from "@quorate/core";
 import { afterEach, expect, it, vi } from "vitest";
+import * as members from "../../src/ensemble/ensemble-member.ts";
 import { EmbeddedServer, LeakCheck, LeakError, type Leaks, TestZooKeeper } from "../../src/index.ts";
 
 afterEach(() => {
   vi.useRealTimers();
+  vi.restoreAllMocks();
 });
 
 const nothing: Leaks = { sessions: [], watches: [], ephemerals: [] };
@@ -81,4 +83,68 @@ it("verify() waits graceMs for pending cleanup, even under fake timers", async (
   expect(calls).toBe(5);
   const stubborn = await LeakCheck.start(() => ({ ...nothing, sessions: calls++ > 5 ? [1n] : [] }));
   await expect(stubborn.verify({ graceMs: 30 })).rejects.toThrow(LeakError);
+});
+
+it("verify() ignores a session's new watch only on an ephemeral znode that it owned at the start", async () => {
+  await using zookeeper = await TestZooKeeper.open();
+  const [owner, other] = await Promise.all([zookeeper.connect(), zookeeper.connect()]);
+  await owner.create("/own", "", { mode: "ephemeral" });
+  const check = await zookeeper.checkLeaks();
+  await owner.watch("/own", { mode: "recursive" }).ready;
+  await check.verify({ graceMs: 0 });
+  await owner.watch("/another", { mode: "recursive" }).ready;
+  await other.watch("/own", { mode: "recursive" }).ready;
+  await expect(check.verify({ graceMs: 0 })).rejects.toMatchObject({
+    leaks: {
+      watches: [
+        { path: "/another", sessionId: owner.session.id },
+        { path: "/own", sessionId: other.session.id },
+      ],
+    },
+  });
+});
+
+it("verify() reports leaks if the shared connect string has a chroot", async () => {
+  await using server = await EmbeddedServer.start();
+  await using admin = await connect(server.connectString);
+  await admin.create("/ci");
+  await using zookeeper = await TestZooKeeper.open({ shared: `${server.connectString}/ci` });
+  const check = await zookeeper.checkLeaks();
+  await using client = await connect(zookeeper.connectString);
+  await client.create("/e", "", { mode: "ephemeral" });
+  await expect(check.verify({ graceMs: 0 })).rejects.toMatchObject({
+    leaks: { ephemerals: [{ path: expect.stringMatching(/^\/ci\/test-.*\/e$/) }] },
+  });
+});
+
+it("checkLeaks() warns once if the shared server's whitelist lacks its four-letter words", async () => {
+  await using server = await EmbeddedServer.start();
+  const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
+  const runTest = async (): Promise<void> => {
+    await using zookeeper = await TestZooKeeper.open({ shared: server.connectString });
+    await (await zookeeper.checkLeaks()).verify();
+  };
+  await runTest();
+  expect(warn).not.toHaveBeenCalled();
+  vi.spyOn(members, "queryServer").mockImplementation((_, word) =>
+    Promise.resolve(`${word} is not executed because it is not in the whitelist.\n`),
+  );
+  await runTest();
+  await runTest();
+  expect(warn.mock.calls).toEqual([
+    [expect.stringContaining("add wchc and dump to 4lw.commands.whitelist"), { code: "QUORATE_LEAK_CHECK" }],
+  ]);
+});
+
+it("LeakError has no own bigint, and its JSON has the session ids in hexadecimal", () => {
+  const left = [{ path: "/e", sessionId: 255n }];
+  const error = new LeakError({ sessions: [255n], watches: left, ephemerals: left });
+  expect(error.leaks.sessions).toEqual([255n]);
+  expect(Object.getOwnPropertyNames(error)).not.toContain("leaks");
+  const json = [{ path: "/e", sessionId: "0xff" }];
+  expect(JSON.parse(JSON.stringify(error))).toMatchObject({
+    code: "LEAK",
+    message: error.message,
+    leaks: { sessions: ["0xff"], watches: json, ephemerals: json },
+  });
 });

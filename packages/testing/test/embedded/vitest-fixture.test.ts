@@ -37,6 +37,9 @@ function check(results: readonly Assertion[]): void {
     "leaks a watch and an ephemeral znode: failed",
     "runs after tests that leaked: passed",
     "fails an assertion: failed",
+    "closes its client in onTestFinished(): passed",
+    "leaks without the check: passed",
+    "leaks after a test without the check: failed",
   ]);
   const [, , session, both, , own] = results.map(({ failureMessages }) => failureMessages.join("\n"));
   expect(session).toMatch(/LeakError: left behind on the server:\nsessions still open: 0x[0-9a-f]+\n/);

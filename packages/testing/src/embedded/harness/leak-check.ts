@@ -1,21 +1,22 @@
 import { checkOptions, defineOptions, type OptionNames, realTimers } from "@quorate/core/internal";
 import { QuorateError } from "@quorate/protocol";
-import { describeLeaks, type Leaks } from "../leaks.ts";
+import { describeLeaks, hex, type Leaks } from "../leaks.ts";
 
 /** Reports the sessions, watches and ephemeral znodes that are on the server now. */
 export type LeakSource = () => Leaks | Promise<Leaks>;
 
 export interface LeakCheckOptions {
   /** How long to wait for pending cleanup before reporting a leak, in milliseconds. Default 1000. */
-  readonly graceMs?: number;
+  readonly graceMs?: number | undefined;
 }
 
-const checkNames: OptionNames<LeakCheckOptions> = defineOptions({ graceMs: true });
+const leakCheckOptions: OptionNames<LeakCheckOptions> = defineOptions({ graceMs: true });
 
 const pollMs = 10;
 
 /**
  * Records the current sessions, watches and ephemeral znodes, and later reports any that were added and not cleaned up.
+ * It ignores a session's watch on an ephemeral znode that the session already owned at the start.
  */
 export class LeakCheck {
   readonly #source: LeakSource;
@@ -32,7 +33,7 @@ export class LeakCheck {
 
   /** @throws LeakError if a session, watch or ephemeral znode exists that did not exist at the start */
   async verify(options: LeakCheckOptions = {}): Promise<void> {
-    checkOptions(options, checkNames, { op: "verify" });
+    checkOptions(options, leakCheckOptions, { op: "verify" });
     const { graceMs = 1000 } = options;
     for (let leftMs = graceMs; ; leftMs -= pollMs) {
       const leaks = since(this.#before, await this.#source());
@@ -51,7 +52,8 @@ function since(before: Leaks, now: Leaks): Leaks {
     !known.some(({ path, sessionId }) => path === entry.path && sessionId === entry.sessionId);
   return {
     sessions: now.sessions.filter((id) => !before.sessions.includes(id)),
-    watches: now.watches.filter(isNew(before.watches)),
+    // Recipes watch their own ephemeral znode shortly after they resolve, which can be after the start of the check.
+    watches: now.watches.filter(isNew([...before.watches, ...before.ephemerals])),
     ephemerals: now.ephemerals.filter(isNew(before.ephemerals)),
   };
 }
@@ -60,10 +62,21 @@ function since(before: Leaks, now: Leaks): Leaks {
 export class LeakError extends QuorateError {
   static override readonly name: string = "LeakError";
   readonly code = "LEAK";
-  readonly leaks: Leaks;
+  readonly #leaks: Leaks;
 
   constructor(leaks: Leaks) {
     super(`left behind on the server:\n${describeLeaks(leaks)}`);
-    this.leaks = leaks;
+    this.#leaks = leaks;
+  }
+
+  // A getter, because test runners copy an error's own properties into JSON, which cannot hold a bigint.
+  get leaks(): Leaks {
+    return this.#leaks;
+  }
+
+  /** The error's fields and message, with session ids as hexadecimal strings. */
+  toJSON(): object {
+    const text = JSON.stringify(this.leaks, (_, value: unknown) => (typeof value === "bigint" ? hex(value) : value));
+    return Object.assign({ message: this.message, leaks: JSON.parse(text) as unknown }, this);
   }
 }

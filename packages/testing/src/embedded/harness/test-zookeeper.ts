@@ -1,4 +1,4 @@
-import { type Client, type ConnectOptions, connect, systemRandom, wireDriver } from "@quorate/core";
+import { type Client, type ConnectOptions, connect, parseConnectString, systemRandom, wireDriver } from "@quorate/core";
 import { checkOptions, defineOptions, type OptionNames } from "@quorate/core/internal";
 import { queryServer } from "../../ensemble/ensemble-member.ts";
 import { EmbeddedServer } from "../embedded-server.ts";
@@ -11,7 +11,7 @@ export interface TestZooKeeperOptions extends EmbeddedServerOptions {
    * A shared server: an EmbeddedServer, or the connect string of any server. The tests get their own chroot on it, and
    * the EmbeddedServer options are ignored. Default: start a dedicated server.
    */
-  readonly shared?: EmbeddedServer | string;
+  readonly shared?: EmbeddedServer | string | undefined;
 }
 
 const testOptions: OptionNames<TestZooKeeperOptions> = defineOptions({ ...serverOptions.names, shared: true });
@@ -69,20 +69,23 @@ export class TestZooKeeper implements AsyncDisposable {
    * client counts as a leak.
    */
   async connect(options: ConnectOptions = {}): Promise<Client> {
-    const client = await connect(this.connectString, { ...this.#connectOptions, ...options });
+    const { logger = false, driver = this.#connectOptions.driver } = options;
+    const client = await connect(this.connectString, { ...options, logger, driver });
     this.#clients.add(client);
     return client;
   }
 
   /**
    * Records the server's sessions, watches and ephemeral znodes. The result's `verify()` throws LeakError if new ones
-   * remain. Does not work with concurrent tests.
+   * remain. Does not work with concurrent tests. A shared server must allow `wchc` and `dump` in
+   * `4lw.commands.whitelist`; otherwise the check misses leaks, and emits one process warning.
    */
   checkLeaks(): Promise<LeakCheck> {
     return LeakCheck.start(async () => {
       if (this.#own !== undefined) return this.#own.leaks();
-      const all = this.server === undefined ? await queryLeaks(serversOf(this.#servers)) : this.server.leaks();
-      return leaksInChroot(this.#chroot, all, this.#openSessions());
+      const all = this.server === undefined ? await queryLeaks(this.#servers) : this.server.leaks();
+      // The server reports full paths, which start with the shared connect string's own chroot.
+      return leaksInChroot(parseConnectString(this.connectString).chroot, all, this.#openSessions());
     });
   }
 
@@ -138,14 +141,23 @@ function leaksInChroot(chroot: string, { watches, ephemerals }: Leaks, sessions:
   return { sessions, watches: watches.filter(isInside), ephemerals: ephemerals.filter(isInside) };
 }
 
+/** The connect strings that have had their warning. Suites may open a TestZooKeeper for each test. */
+const warnedServers = new Set<string>();
+
 /**
  * Finds leaks on out-of-process servers with `wchc` and `dump`, which a real server must allow in
  * `4lw.commands.whitelist`. These report data watches and persistent watches, but not one-shot child watches.
  */
-async function queryLeaks(servers: readonly { readonly host: string; readonly port: number }[]): Promise<Leaks> {
-  const responses = await Promise.all(
-    servers.flatMap((server) => ["wchc", "dump"].map(async (word) => parse(await queryServer(server, word, 5000)))),
+async function queryLeaks(connectString: string): Promise<Leaks> {
+  const texts = await Promise.all(
+    serversOf(connectString).flatMap((server) => ["wchc", "dump"].map((word) => queryServer(server, word, 5000))),
   );
+  if (!warnedServers.has(connectString) && texts.some((text) => /^\w+ is not executed because/.test(text))) {
+    warnedServers.add(connectString);
+    const message = `the leak check misses leaks on ${connectString}: add wchc and dump to 4lw.commands.whitelist`;
+    process.emitWarning(message, { code: "QUORATE_LEAK_CHECK" });
+  }
+  const responses = texts.map(parse);
   const watches = responses.filter((_, index) => index % 2 === 0).flat();
   // Every member reports all ephemeral znodes.
   const ephemerals = new Map(
