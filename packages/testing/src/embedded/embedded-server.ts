@@ -110,7 +110,7 @@ export class EmbeddedServer implements AsyncDisposable {
    * Closes all connections, or the connection of one session. As on a real server, sessions survive until they time
    * out, and watches are removed.
    */
-  dropConnections({ sessionId }: { readonly sessionId?: bigint } = {}): void {
+  dropConnections({ sessionId }: { readonly sessionId?: bigint | undefined } = {}): void {
     if (sessionId === undefined) this.#core.dropAll();
     else this.#core.state.sessions.all.get(sessionId)?.connection?.drop("lever");
   }

@@ -15,20 +15,20 @@ export type EmbeddedServerTls = Pick<
 
 export interface EmbeddedServerOptions {
   /** Whether the server listens on a TCP port. If false, clients connect through `transport`. Default true. */
-  readonly listen?: boolean;
+  readonly listen?: boolean | undefined;
   /** Default 0: any free port. */
-  readonly port?: number;
+  readonly port?: number | undefined;
   /** The address to listen on. Default `"127.0.0.1"`. The server is not meant to be exposed to other machines. */
-  readonly host?: string;
+  readonly host?: string | undefined;
   /** Default plain TCP. */
-  readonly tls?: EmbeddedServerTls;
+  readonly tls?: EmbeddedServerTls | undefined;
   /**
    * The ZooKeeper release to emulate, from 3.4 to 3.9, such as `"3.4.13"` or `"3.9.6"`. It determines which requests
    * are supported (an unsupported one closes the connection), and what a session without read permission can observe:
    * from 3.8.4 and 3.9.2 on, `exists` fails with NO_AUTH and the session gets no watch events for the znode. Append
    * backported fixes to the number, as in `"3.8.0+CVE-2024-23944"`, which is Debian 12's server. Default `"3.9.6"`.
    */
-  readonly version?: string;
+  readonly version?: string | undefined;
   /**
    * Whether to emulate ClickHouse Keeper instead of ZooKeeper. Cannot be used with `version`, SASL or `enforceQuota`.
    * Default false.
@@ -42,37 +42,37 @@ export interface EmbeddedServerOptions {
    * its members loses the leader, the writes in flight fail with `OPERATION_TIMEOUT`, although the next leader may
    * commit them.
    */
-  readonly keeper?: boolean | EmbeddedKeeperOptions;
+  readonly keeper?: boolean | EmbeddedKeeperOptions | undefined;
   /** ZooKeeper's `tickTime`, in milliseconds. Sessions expire on tick boundaries. Default 500. */
-  readonly tickTimeMs?: number;
+  readonly tickTimeMs?: number | undefined;
   /** The minimum session timeout, in milliseconds. Default 2 ticks. */
-  readonly minSessionTimeoutMs?: number;
+  readonly minSessionTimeoutMs?: number | undefined;
   /**
    * The maximum session timeout, in milliseconds. Default 20 ticks, but at least 40,000, the maximum with ZooKeeper's
    * usual tick.
    */
-  readonly maxSessionTimeoutMs?: number;
+  readonly maxSessionTimeoutMs?: number | undefined;
   /**
    * How often the server checks for empty containers and expired TTL nodes, in milliseconds. Default 60,000, as in
    * ZooKeeper.
    */
-  readonly containerCheckIntervalMs?: number;
+  readonly containerCheckIntervalMs?: number | undefined;
   /** SASL DIGEST-MD5 passwords by user name. Default: no SASL. */
-  readonly saslUsers?: Readonly<Record<string, string>>;
+  readonly saslUsers?: Readonly<Record<string, string>> | undefined;
   /** Whether a session must authenticate with SASL before its first request. Default false. */
-  readonly requireSasl?: boolean;
+  readonly requireSasl?: boolean | undefined;
   /** The hash algorithm for digest ACLs, as in `zookeeper.DigestAuthenticationProvider.digestAlg`. Default `"SHA1"`. */
-  readonly digestAlgorithm?: string;
+  readonly digestAlgorithm?: string | undefined;
   /**
    * The superuser's `super:digest`, as in `zookeeper.DigestAuthenticationProvider.superDigest`. Default: no superuser.
    */
-  readonly superDigest?: string;
+  readonly superDigest?: string | undefined;
   /** The handshake timeout, in milliseconds. Default 10,000. */
-  readonly handshakeTimeoutMs?: number;
+  readonly handshakeTimeoutMs?: number | undefined;
   /**
    * The maximum request size in bytes (`jute.maxbuffer`). A larger request closes the connection. Default 1,048,575.
    */
-  readonly maxRequestBytes?: number;
+  readonly maxRequestBytes?: number | undefined;
   /**
    * Whether hard quotas in `/zookeeper/quota` reject writes, as with `zookeeper.enforceQuota`. Requires version 3.7 or
    * later. Default false.
@@ -88,11 +88,11 @@ export interface EmbeddedServerOptions {
    * await client.create("/zookeeper/quota/jobs/zookeeper_stats", "count=0,bytes=0");
    * ```
    */
-  readonly enforceQuota?: boolean;
+  readonly enforceQuota?: boolean | undefined;
   /** A client with more unread bytes than this loses its connection at the next watch event. Default 8 MiB. */
-  readonly maxQueuedBytes?: number;
+  readonly maxQueuedBytes?: number | undefined;
   /** Source of passwords and nonces. Default: the system's. */
-  readonly random?: RandomSource;
+  readonly random?: RandomSource | undefined;
 }
 
 export const serverOptions: OptionNames<EmbeddedServerOptions> = defineOptions({

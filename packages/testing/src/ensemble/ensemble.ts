@@ -18,15 +18,15 @@ type MemberState = "running" | "paused" | "stopped";
 
 export interface ReadyOptions {
   /** In milliseconds; default 60000. */
-  readonly timeoutMs?: number;
-  readonly signal?: AbortSignal;
+  readonly timeoutMs?: number | undefined;
+  readonly signal?: AbortSignal | undefined;
 }
 
 export interface StartMemberOptions {
   /**
    * An unpacked Apache ZooKeeper that the member runs from now on, to test an upgrade. Requires the process provider.
    */
-  readonly zookeeperHome?: string;
+  readonly zookeeperHome?: string | undefined;
 }
 
 /**

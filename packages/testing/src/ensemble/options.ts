@@ -14,56 +14,56 @@ export interface EnsembleTls {
    * Whether clients must present a certificate; default `"none"`. With `"need"` or `"want"`, it provides x509
    * authentication.
    */
-  readonly clientAuth?: "none" | "want" | "need";
+  readonly clientAuth?: "none" | "want" | "need" | undefined;
 }
 
 export interface EnsembleOptions {
   /** Voting members; default 3. A single one without observers is a standalone server. */
-  readonly nodes?: number;
+  readonly nodes?: number | undefined;
   /** The number of additional observers; default 0. Their ids follow those of the voting members. */
-  readonly observers?: number;
+  readonly observers?: number | undefined;
   /**
    * Default `"auto"`: Docker if it is reachable and has or can pull the image, otherwise local processes if Java and
    * ZooKeeper's jars are found, otherwise an error. An explicit provider has no fallback.
    */
-  readonly provider?: EnsembleProvider | "auto";
+  readonly provider?: EnsembleProvider | "auto" | undefined;
   /**
    * ZooKeeper's `tickTime` in milliseconds; default 500. Session timeouts range from 2 to 20 ticks unless `config`
    * overrides that.
    */
-  readonly tickTimeMs?: number;
+  readonly tickTimeMs?: number | undefined;
   /** Ticks a member may take to connect to a leader and to catch up; default 20. */
-  readonly initLimit?: number;
+  readonly initLimit?: number | undefined;
   /** Ticks after which a member disconnects a silent peer; default 5. */
-  readonly syncLimit?: number;
+  readonly syncLimit?: number | undefined;
   /** Image for the docker provider; default `process.env.ZK_IMAGE ?? "zookeeper:3.9"`. */
-  readonly image?: string;
+  readonly image?: string | undefined;
   /**
    * An unpacked Apache ZooKeeper for the process provider, with its jars in `lib`; default
    * `process.env.ZOOKEEPER_HOME`, otherwise Debian's package. With this option, `"auto"` selects processes and `"docker"`
    * is rejected.
    */
-  readonly zookeeperHome?: string;
+  readonly zookeeperHome?: string | undefined;
   /**
    * Additional zoo.cfg settings, which override the defaults. `${confDir}` expands to the member's configuration
    * directory.
    */
-  readonly config?: Readonly<Record<string, string | number | boolean>>;
+  readonly config?: Readonly<Record<string, string | number | boolean>> | undefined;
   /** Java system properties, `-D` left out; values without white space. `${confDir}` as in `config`. */
-  readonly systemProperties?: Readonly<Record<string, string | number | boolean>>;
+  readonly systemProperties?: Readonly<Record<string, string | number | boolean>> | undefined;
   /**
    * Files for every member's configuration directory, by name, such as a key store or jaas.conf. `${confDir}` as in
    * `config`, in strings only.
    */
-  readonly files?: Readonly<Record<string, string | Uint8Array>>;
+  readonly files?: Readonly<Record<string, string | Uint8Array>> | undefined;
   /** Opens a TLS port in addition to the plain one; see `secureConnectString`. */
-  readonly tls?: EnsembleTls;
+  readonly tls?: EnsembleTls | undefined;
   /** Labels for the containers and networks of the docker provider, for cleaning up after a killed test run. */
-  readonly labels?: Readonly<Record<string, string>>;
+  readonly labels?: Readonly<Record<string, string>> | undefined;
   /** How long the members may take to get ready once they run, in milliseconds; default 60000. */
-  readonly startTimeoutMs?: number;
+  readonly startTimeoutMs?: number | undefined;
   /** Aborts the start, which then removes everything it has started. */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
 }
 
 const ensembleOptions: OptionNames<EnsembleOptions> = defineOptions({

@@ -18,21 +18,21 @@ export interface FaultProxyOptions {
    */
   readonly target: ProxyTarget | (() => ProxyTarget | Promise<ProxyTarget>);
   /** Address to listen on; default `"127.0.0.1"`. */
-  readonly host?: string;
+  readonly host?: string | undefined;
   /** Port to listen on; default 0, which takes any free port. */
-  readonly port?: number;
+  readonly port?: number | undefined;
   /**
    * How long the proxy retries a refused connection to the server before it resets the client's, in milliseconds;
    * default 0. The proxy accepts clients even before the server listens, and some clients cannot handle a reset.
    */
-  readonly dialRetryMs?: number;
+  readonly dialRetryMs?: number | undefined;
   /** Whether to parse ZooKeeper's client protocol, which the request counters and `dropReply` need; default true. */
-  readonly parse?: boolean;
+  readonly parse?: boolean | undefined;
   /**
    * Rewrites the bytes that clients send. It is called once per connection, and returns a function that maps each
    * incoming chunk to the bytes to forward. Default: no rewriting.
    */
-  readonly rewrite?: () => (piece: Buffer) => Buffer;
+  readonly rewrite?: (() => (piece: Buffer) => Buffer) | undefined;
 }
 
 const proxyOptions: OptionNames<FaultProxyOptions> = defineOptions({

@@ -6,11 +6,11 @@ export type WireOp = keyof typeof OpCode;
 
 /** Selects the request whose reply the proxy drops. An omitted field matches everything but pings. */
 export interface ReplyMatch {
-  readonly op?: WireOp | readonly WireOp[];
+  readonly op?: WireOp | readonly WireOp[] | undefined;
   /** The request's path as it goes over the wire (chroot included); of a `multi`, any of its operations' paths. */
-  readonly path?: string | RegExp;
+  readonly path?: string | RegExp | undefined;
   /** The number of matching requests to let through first. Default 0. */
-  readonly skip?: number;
+  readonly skip?: number | undefined;
 }
 
 const matchNames: OptionNames<ReplyMatch> = defineOptions({ op: true, path: true, skip: true });

@@ -9,9 +9,9 @@ import { SimulatedWorld, type World } from "./world.ts";
 
 export interface SimulateOptions {
   /** The number of runs, with consecutive seeds. Default 100, or 1 if `seed` is given. */
-  readonly runs?: number;
+  readonly runs?: number | undefined;
   /** The first seed. Default 1, so that tests are reproducible. */
-  readonly seed?: number;
+  readonly seed?: number | undefined;
 }
 
 /** A run failed. `cause` is the error thrown by the callback or by one of its processes. */

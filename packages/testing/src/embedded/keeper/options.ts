@@ -27,9 +27,9 @@ export interface EmbeddedKeeperOptions {
    * are only advertised, because the server does not implement Keeper's own requests. Default: `filtered_list`,
    * `multi_read`, `check_not_exists`, `create_if_not_exists` and `remove_recursive`.
    */
-  readonly featureFlags?: readonly KeeperFeatureFlag[];
+  readonly featureFlags?: readonly KeeperFeatureFlag[] | undefined;
   /** Whether the data was converted from ZooKeeper, and so includes `/zookeeper/config`. Default false. */
-  readonly converted?: boolean;
+  readonly converted?: boolean | undefined;
 }
 
 const keeperOptions: OptionNames<EmbeddedKeeperOptions> = defineOptions({ featureFlags: true, converted: true });

@@ -16,7 +16,7 @@ import { openProcessMembers, planProcessMembers, writeProcessMembers } from "./p
 export interface LocalClusterOptions
   extends Pick<EnsembleOptions, "nodes" | "observers" | "provider" | "image" | "config" | "labels"> {
   /** The first member's client port; the others take the next free ones. Default 2181. */
-  readonly firstPort?: number;
+  readonly firstPort?: number | undefined;
 }
 
 const clusterOptions: OptionNames<LocalClusterOptions> = defineOptions({

@@ -38,12 +38,12 @@ export interface EnsembleSettings
     | "enforceQuota"
   > {
   /** Default 3. */
-  readonly members?: number;
+  readonly members?: number | undefined;
   /**
    * ZooKeeper's `readonlymode.enabled`: after 2 s without a leader, a member serves reads to clients with the option
    * `readOnly`. Before version 3.7 it also resumes their ordinary sessions. Default false.
    */
-  readonly readOnlyMode?: boolean;
+  readonly readOnlyMode?: boolean | undefined;
 }
 
 /** A simulated ensemble: ZooKeeper servers that replicate one tree. */
@@ -60,7 +60,7 @@ export class SimulatedEnsemble {
 
   /** @param name the prefix of its members' names */
   constructor(world: WorldContext, name: string, settings: EnsembleSettings) {
-    const { members: size = 3, readOnlyMode = false, ...options } = settings;
+    const { members: size = 3, readOnlyMode = false, tickTimeMs = 2_000, ...options } = settings;
     if (readOnlyMode && options.keeper)
       throw new InvalidArgumentError('option "readOnlyMode" cannot be used with "keeper"');
     checkInteger("members", size, { min: 1, max: Number.MAX_SAFE_INTEGER });
@@ -71,7 +71,7 @@ export class SimulatedEnsemble {
       name,
       size,
       readOnlyMode,
-      options: resolveServerOptions({ tickTimeMs: 2_000, ...options, listen: false, random: world.random }),
+      options: resolveServerOptions({ ...options, tickTimeMs, listen: false, random: world.random }),
       startElection: () => this.#electSoon(),
       died: (member) => this.#died(member),
       applied: (member, entry) => this.#applied(member, entry),
@@ -191,7 +191,7 @@ export class SimulatedEnsemble {
   }
 
   /** Takes a backup of the committed data, as it is now or as it was `ago`. */
-  snapshot({ ago = 0 }: { readonly ago?: Duration } = {}): EnsembleSnapshot {
+  snapshot({ ago = 0 }: { readonly ago?: Duration | undefined } = {}): EnsembleSnapshot {
     return this.#history.snapshot(this.#world.now - millisecondsOf(ago));
   }
 

@@ -77,15 +77,15 @@ export interface FaultOptions {
    * The classes to draw from, each equally often. For different rates, call `world.faults()` once for each list of
    * kinds. Default `["outages"]`.
    */
-  readonly kinds?: readonly FaultKind[];
+  readonly kinds?: readonly FaultKind[] | undefined;
   /** The subtrees that `"deletes"` targets. Default `["/"]`: any znode outside `/zookeeper`. */
-  readonly paths?: readonly string[];
+  readonly paths?: readonly string[] | undefined;
   /** The processes that faults target. Default all. */
-  readonly processes?: readonly SimulatedProcess[];
+  readonly processes?: readonly SimulatedProcess[] | undefined;
   /** How often something fails, on average. Default `"6s"`. */
-  readonly every?: Duration;
+  readonly every?: Duration | undefined;
   /** The simulated time at which all faults end. Default never. */
-  readonly until?: Duration;
+  readonly until?: Duration | undefined;
 }
 
 /** No fault lasts longer than this, milliseconds. */
