@@ -1,4 +1,5 @@
-import { readFileSync } from "node:fs";
+import { readFileSync, realpathSync } from "node:fs";
+import { posix, relative, sep } from "node:path";
 import { expect, test } from "vitest";
 import { parse, parseAllDocuments } from "yaml";
 import { sessionOptions } from "../../../examples/kubernetes/src/session-options.ts";
@@ -51,6 +52,41 @@ test("service.md shows the probes of the Deployment", () => {
   const [, block = ""] = /```yaml\n([^`]+)/.exec(readFileSync("docs/operating/service.md", "utf8")) ?? [];
   const { startupProbe, livenessProbe, readinessProbe } = specOf("Deployment", "orders").template.spec.containers[0];
   expect(parse(block).containers[0]).toMatchObject({ startupProbe, livenessProbe, readinessProbe });
+});
+
+const dockerfile = readFileSync("examples/compose/Dockerfile", "utf8").replaceAll("\\\n", "");
+const finalStage = dockerfile.slice(dockerfile.lastIndexOf("\nFROM "));
+
+test("the image's final stage copies the runtime files, not the checkout", () => {
+  expect(finalStage.match(/^(COPY|ADD) .*/gm)).toEqual(["COPY --from=build /runtime /repository"]);
+});
+
+test("the image has each program that the Deployment, the CronJob, the load and Compose start", () => {
+  const [orders] = specOf("Deployment", "orders").template.spec.containers;
+  const [report] = specOf("CronJob", "report").jobTemplate.spec.template.spec.containers;
+  const { services } = parse(readFileSync("examples/compose/compose.yaml", "utf8"), { merge: true });
+  const workingDir = /^WORKDIR (.*)/m.exec(finalStage)?.[1] ?? "/";
+  const programs = [
+    posix.resolve(orders.workingDir, orders.command.at(-1)),
+    report.command[2],
+    /"(\S+\/load\.js)"/.exec(read("src/scenarios/main.ts"))?.[1],
+    ...["greetings", "frontend"].map((name) => posix.resolve(workingDir, services[name].command[1])),
+  ];
+  const installed = /npm ci .*--omit=dev .*/.exec(dockerfile)?.[0].match(/(?<=--workspace )\S+/g);
+  for (const program of programs) {
+    expect(program).toMatch(/^\/repository\//);
+    // On Windows, npm writes a script instead of this link.
+    const path = program.replace("/repository/", "").replace(/\.bin\/quorate$/, "quorate/bin/quorate.js");
+    const file = relative(".", realpathSync(path)).replaceAll(sep, "/");
+    expect(installed, program).toContain(/^(.+)\/(bin|dist)\/.+\.js$/.exec(file)?.[1]);
+  }
+  expect(finalStage).toMatch(/apt-get install [^&]* tini /);
+});
+
+test(".dockerignore excludes .git, .env files and node_modules after its last exception", () => {
+  const patterns = readFileSync(".dockerignore", "utf8").split("\n");
+  const lastException = patterns.findLastIndex((pattern) => pattern.startsWith("!"));
+  expect(patterns.slice(lastException + 1)).toEqual(expect.arrayContaining(["**/.git", "**/.env*", "**/node_modules"]));
 });
 
 test.for([[], [""], ["--help"], ["kind", "no-such-scenario"]].map((args) => ({ args })))(
