@@ -53,9 +53,13 @@ export function zookeeperTest(
     zookeeperLeaks: [
       async ({ zookeeper, onTestFinished }, use) => {
         const check = await zookeeper.checkLeaks();
-        // These hooks run after the fixtures' teardown and in reverse order, so the check runs last. 0: no timeout.
-        onTestFinished(() => check.verify(), 0);
+        // onTestFinished() hooks run after this fixture's teardown, but before it if aroundEach() is in use.
+        let pending = 2;
+        const verifyIfLast = () => (--pending === 0 ? check.verify() : undefined);
+        // The hooks run in reverse order, so this is the last one. 0: no timeout.
+        onTestFinished(verifyIfLast, 0);
         await use();
+        await verifyIfLast();
       },
       { auto: true },
     ],

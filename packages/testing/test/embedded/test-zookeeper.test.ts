@@ -85,6 +85,16 @@ it("verify() waits graceMs for pending cleanup, even under fake timers", async (
   await expect(stubborn.verify({ graceMs: 30 })).rejects.toThrow(LeakError);
 });
 
+it("start() waits for the watch requests that open sessions have in flight, but not forever", async () => {
+  let calls = 0;
+  const watch = (index: number) => ({ path: `/${index}`, sessionId: 1n });
+  const late = await LeakCheck.start(() => ({ ...nothing, sessions: [1n], watches: calls++ < 2 ? [] : [watch(0)] }));
+  expect(calls).toBeGreaterThan(2);
+  await late.verify({ graceMs: 0 });
+  const busy = await LeakCheck.start(() => ({ ...nothing, sessions: [1n], watches: [watch(calls++)] }));
+  await expect(busy.verify({ graceMs: 0 })).rejects.toThrow(LeakError);
+});
+
 it("verify() ignores a session's new watch only on an ephemeral znode that it owned at the start", async () => {
   await using zookeeper = await TestZooKeeper.open();
   const [owner, other] = await Promise.all([zookeeper.connect(), zookeeper.connect()]);

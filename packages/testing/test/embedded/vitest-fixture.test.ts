@@ -40,6 +40,8 @@ function check(results: readonly Assertion[]): void {
     "closes its client in onTestFinished(): passed",
     "leaks without the check: passed",
     "leaks after a test without the check: failed",
+    "closes its client in aroundEach(): passed",
+    "leaks at the end of aroundEach(): failed",
   ]);
   const [, , session, both, , own] = results.map(({ failureMessages }) => failureMessages.join("\n"));
   expect(session).toMatch(/LeakError: left behind on the server:\nsessions still open: 0x[0-9a-f]+\n/);

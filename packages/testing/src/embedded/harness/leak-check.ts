@@ -14,6 +14,9 @@ const leakCheckOptions: OptionNames<LeakCheckOptions> = defineOptions({ graceMs:
 
 const pollMs = 10;
 
+/** Uses real timers, because the test may have installed fake timers. */
+const nextPoll = () => new Promise<void>((resolve) => void realTimers.setTimeout(resolve, pollMs));
+
 /**
  * Records the current sessions, watches and ephemeral znodes, and later reports any that were added and not cleaned up.
  * It ignores a session's watch on an ephemeral znode that the session already owned at the start.
@@ -27,8 +30,17 @@ export class LeakCheck {
     this.#before = before;
   }
 
+  /** If sessions are open, first waits until two consecutive polls find nothing new, for at most ten polls. */
   static async start(source: LeakSource): Promise<LeakCheck> {
-    return new LeakCheck(source, await source());
+    let before = await source();
+    // A recipe that has just resolved, for example in `beforeAll`, may have a watch request in flight.
+    for (let polls = 0, unchanged = 0; !isEmpty(before) && unchanged < 2 && polls < 10; polls++) {
+      await nextPoll();
+      const now = await source();
+      unchanged = isEmpty(since(before, now)) ? unchanged + 1 : 0;
+      before = now;
+    }
+    return new LeakCheck(source, before);
   }
 
   /** @throws LeakError if a session, watch or ephemeral znode exists that did not exist at the start */
@@ -37,15 +49,14 @@ export class LeakCheck {
     const { graceMs = 1000 } = options;
     for (let leftMs = graceMs; ; leftMs -= pollMs) {
       const leaks = since(this.#before, await this.#source());
-      if (leaks.sessions.length + leaks.watches.length + leaks.ephemerals.length === 0) return;
+      if (isEmpty(leaks)) return;
       if (leftMs <= 0) throw new LeakError(leaks);
-      await new Promise<void>((resolve) => {
-        // Real timers, because the test may have left fake timers installed.
-        realTimers.setTimeout(resolve, pollMs);
-      });
+      await nextPoll();
     }
   }
 }
+
+const isEmpty = (leaks: Leaks): boolean => leaks.sessions.length + leaks.watches.length + leaks.ephemerals.length === 0;
 
 function since(before: Leaks, now: Leaks): Leaks {
   const isNew = (known: Leaks["watches"]) => (entry: Leaks["watches"][number]) =>
