@@ -159,6 +159,8 @@ describe.for(compilers)("TypeScript %s", (version) => {
       '(await typed.register({ name, payload: { zone: "a" } })).update({ payload: { zone: "a", tga: "b" } })',
       '(await plain.register({ name, payload: { zone: "a" } })).update({ payload: { zone: 1 } })',
       '(await typed.register({ name, schema: parsing, payload: { weight: "2" } })).update({ payload: { zone: "a" } })',
+      "(await plain.register({ name, schema: schema as z.ZodType<Output> })).update({ payload: 42 })",
+      "(await new ServiceRegistry(client, { schema: schema as PayloadSchema<Output> }).register({ name })).update({ payload: 42 })",
     ];
     await compile(version, schemas + calls.map((call) => `// @ts-expect-error\nawait ${call};`).join("\n"));
   });

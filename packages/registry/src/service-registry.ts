@@ -146,7 +146,7 @@ export class ServiceRegistry<Payload = unknown, Input = never> implements AsyncD
    */
   async register<Own = Payload, OwnInput = Input>(
     options: RegisterOptions<Own, OwnInput>,
-  ): Promise<Registration<Own, OwnInput>> {
+  ): Promise<Registration<Own, unknown extends OwnInput ? never : OwnInput>> {
     checkOptions(options, registerOptions, { op: "register" });
     const { id = this.#random.uuid() } = options;
     const path = pathOf(pathOf(this.basePath, options.name, "name"), id, "id");

@@ -111,7 +111,10 @@ export class Registration<Payload = unknown, Input = never> implements AsyncDisp
     return this.#instance.id;
   }
 
-  /** The instance with its latest details, including an operator's `enabled`. The servers may not have them yet. */
+  /**
+   * The instance with its latest details, including an operator's `enabled`. The servers may not have them yet. The
+   * payload is the one that was passed: despite its type, it lacks the schema's defaults and transforms.
+   */
   get instance(): ServiceInstance<Payload> {
     const { data } = this.#node;
     const state = peek(() => this.#node.state);
