@@ -95,8 +95,9 @@ async function compile(directory, entries, format) {
       format,
       entryFileNames: fileNames,
       chunkFileNames: fileNames,
-      sourcemap: true,
-      // Both formats would embed the same sources, and the package has them in `src`.
+      // Maps of the CommonJS files would add a tenth to each installation, and Node.js does not load those files.
+      sourcemap: !isCommonJs,
+      // The package has the sources in `src`.
       sourcemapExcludeSources: true,
       // Editors read the docstrings from the declarations.
       comments: { jsdoc: false },
