@@ -31,7 +31,7 @@ function descendants(node: ts.Node, isSkipped: (node: ts.Node) => boolean = () =
 const nestedTables = [
   "config/src/options.ts historyNames",
   "config/src/tree/spring-contexts.ts settingNames",
-  "core/src/recipe/keep-alive/health-check.ts checkNames",
+  "core/src/recipe/keep-alive/health-check.ts healthCheckOptions",
   "core/src/retry/backoff.ts backoffNames",
   "core/src/retry/retry-policy.ts retryOptions",
   "core/src/wire/wire-driver.ts driverOptions",
