@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import * as z from "zod";
 import { Seeded } from "../../../../test/faults/support/seeded.ts";
+import { Secret } from "./secret.ts";
 
 // oxlint-disable-next-line typescript/no-explicit-any -- one change runs on both the stored form and the schema's output
 type Loose = any;
@@ -16,19 +17,6 @@ export interface RandomUpdate {
   readonly replacesItem: boolean;
   /** Whether `written` is the stored document after the change. */
   readonly isRight: (written: unknown) => boolean;
-}
-
-class Secret {
-  readonly #text: string;
-  constructor(text: string) {
-    this.#text = text;
-  }
-  reveal(): string {
-    return this.#text;
-  }
-  toJSON(): string {
-    return "***";
-  }
 }
 
 export function randomUpdate(seed: number): RandomUpdate {

@@ -1,21 +1,9 @@
 import { describe, expect, test } from "vitest";
 import * as z from "zod";
 import { ConfigWatcher } from "../../src/index.ts";
+import { Secret } from "../support/secret.ts";
 import { clientOf, startServer } from "../support/servers.ts";
 import { type Change, updated } from "../support/updated.ts";
-
-class Secret {
-  readonly #text: string;
-  constructor(text: string) {
-    this.#text = text;
-  }
-  reveal(): string {
-    return this.#text;
-  }
-  toJSON(): string {
-    return "***";
-  }
-}
 
 type Item = Record<string, unknown>;
 const secret = z.string().transform((text) => new Secret(text));
