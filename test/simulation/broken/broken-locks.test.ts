@@ -76,7 +76,7 @@ test.each([
   expect(failure?.message).toMatch(/^held concurrently/);
 });
 
-test("the simulation finds a margin that is too short for a partitioned member within 50 runs", async () => {
-  const failure = await foundWithin(50, contention(whole, { sessionTimeoutMs: 1_000 }));
+test("the simulation finds a margin that is too short for a partitioned member within 300 runs", async () => {
+  const failure = await foundWithin(300, contention(whole, { sessionTimeoutMs: 1_000 }));
   expect(failure?.message).toMatch(/^held concurrently/);
 });

@@ -1,18 +1,10 @@
 import { UnsupportedError } from "../../errors/client-errors.ts";
 import { NoAuthError, NoNodeError } from "../../errors/server-errors.ts";
-import type { Session } from "../../session/session.ts";
 import { sessionLocal } from "../../session/session-local.ts";
 import { joinPath } from "../../znode/path.ts";
 import { deleteOwnNode } from "../cleanup.ts";
 import { listQueue } from "./shared-listing.ts";
-import type { Position, WaitQueue } from "./wait-queue.ts";
-
-interface Leaver {
-  readonly session: Session;
-  readonly queue: WaitQueue;
-  readonly path: string;
-  readonly name: string;
-}
+import type { Position, QueuedNode } from "./wait-queue.ts";
 
 const missing: Position = { kind: "missing" };
 
@@ -29,7 +21,7 @@ const leavingOf = sessionLocal(() => new Set<string>());
  * @throws ServerError; the error that ended the session; the signal's reason
  */
 export async function leaveUnlessFirst(
-  node: Leaver,
+  node: QueuedNode,
   from: Position,
   signal: AbortSignal | undefined,
 ): Promise<Position> {
@@ -49,7 +41,11 @@ export async function leaveUnlessFirst(
  *
  * @returns "blocked" if the transaction failed for another reason
  */
-async function deleteWhileBlocked(node: Leaver, from: Position, signal: AbortSignal | undefined): Promise<Position> {
+async function deleteWhileBlocked(
+  node: QueuedNode,
+  from: Position,
+  signal: AbortSignal | undefined,
+): Promise<Position> {
   const { session, queue, path, name } = node;
   let position = from;
   while (position.kind === "blocked") {
