@@ -6,6 +6,7 @@ import {
   invalidArgument,
   type OptionNames,
 } from "@quorate/core/internal";
+import { EjectionPause, type Trend } from "./ejection-pause.ts";
 
 /**
  * The result of a call. `cancelled` means that the caller aborted it for another reason than a timeout, and does not
@@ -19,7 +20,7 @@ export function isTimeout(reason: unknown): boolean {
   return (error?.name === "AbortError" ? error.cause : error)?.name === "TimeoutError";
 }
 
-interface InstanceRecord {
+interface InstanceRecord extends Trend {
   lastPick: number;
   outstanding: number;
   /** The number of consecutive failures. */
@@ -42,12 +43,18 @@ interface Ejected {
 export class InstanceStats {
   readonly #policy: ResolvedEjectionPolicy | undefined;
   readonly #records = new Map<string, InstanceRecord>();
+  readonly #pause = new EjectionPause();
+  readonly #onPause: (() => void) | undefined;
   #picks = 0;
   #ejected: Ejected | undefined;
 
-  /** @param policy undefined disables ejection */
-  constructor(policy: ResolvedEjectionPolicy | undefined) {
+  /**
+   * @param policy undefined disables ejection
+   * @param onPause called when an {@link EjectionPause} begins
+   */
+  constructor(policy: ResolvedEjectionPolicy | undefined, onPause?: () => void) {
     this.#policy = policy;
+    this.#onPause = onPause;
   }
 
   lastPick(path: string): number {
@@ -84,9 +91,11 @@ export class InstanceStats {
     if (outcome === "success") {
       record.failures = 0;
       record.ejections = 0;
+      this.#pause.succeeded(record, now);
       return false;
     }
     record.failures++;
+    this.#pause.failed(record, now);
     return this.#ejectIfFailing(record, enabled, now);
   }
 
@@ -123,8 +132,12 @@ export class InstanceStats {
     const { failures, ejectionMs, maxEjectionMs, maxFraction } = this.#policy;
     // After an ejection, one failure is enough for the next one, until a call succeeds.
     const failuresToEject = record.ejections > 0 ? 1 : failures;
-    const isFull = this.ejected(enabled, now).size + 1 > Math.floor(enabled.length * maxFraction);
-    if (record.failures < failuresToEject || isFull) return false;
+    if (record.failures < failuresToEject || this.#pause.isActive(now)) return false;
+    const { size } = this.ejected(enabled, now);
+    if (size >= Math.floor(enabled.length * maxFraction)) {
+      if (size > 0 && this.#pause.tryBegin(record, size / enabled.length, this.#policy, now)) this.#restoreAll();
+      return false;
+    }
     record.ejectedUntil = now + backoffMs(record.ejections, { initialMs: ejectionMs, maxMs: maxEjectionMs, jitter: 0 });
     record.ejections++;
     record.failures = 0;
@@ -132,10 +145,16 @@ export class InstanceStats {
     return true;
   }
 
+  #restoreAll(): void {
+    for (const record of this.#records.values()) Object.assign(record, { ejections: 0, ejectedUntil: 0 });
+    this.#ejected = undefined;
+    this.#onPause?.();
+  }
+
   #of(path: string): InstanceRecord {
     let record = this.#records.get(path);
     if (record === undefined) {
-      record = { lastPick: 0, outstanding: 0, failures: 0, ejections: 0, ejectedUntil: 0 };
+      record = { lastPick: 0, outstanding: 0, failures: 0, ejections: 0, ejectedUntil: 0, excess: 0, failingSince: 0 };
       this.#records.set(path, record);
     }
     return record;
@@ -157,7 +176,8 @@ export interface EjectionPolicy {
   readonly maxEjectionMs?: number | undefined;
   /**
    * The maximum fraction of enabled instances that may be ejected at the same time, from 0 to 1. The count is rounded
-   * down. Default 0.5, so a sole instance is never ejected.
+   * down. Default 0.5, so a sole instance is never ejected. If the limit is reached with more than a quarter ejected,
+   * and another instance keeps failing, the view uses all instances for a while.
    */
   readonly maxFraction?: number | undefined;
 }

@@ -74,7 +74,9 @@ export class Service<Payload = unknown> implements AsyncDisposable {
     this.name = options.name;
     this.#options = options;
     this.#cache = options.shared.cache;
-    this.#records = new InstanceStats(options.ejection);
+    this.#records = new InstanceStats(options.ejection, () =>
+      options.logger.warn(`pausing ejection for ${options.path}: more instances keep failing than may be ejected`),
+    );
     this.#picker = new Picker({ ...options, records: this.#records });
     void this.#processChanges();
   }
