@@ -77,7 +77,8 @@ describe.each(calls)("%s", (_name, call) => {
     ["directly", false],
     ["through an interceptor", true],
   ])("%s", (_how, isComposed) => {
-    const open = () => (isComposed ? dispatcherOf().compose((dispatch) => dispatch) : dispatcherOf());
+    const open = (options?: DispatcherOptions) =>
+      isComposed ? dispatcherOf(options).compose((dispatch) => dispatch) : dispatcherOf(options);
     const reasons = [
       ["a timeout", 1, timeout],
       ["another abort", 0, undefined],
@@ -101,6 +102,21 @@ describe.each(calls)("%s", (_name, call) => {
       expect(ejections).toHaveLength(count);
     });
 
+    test.for([
+      [[503, 503], 1],
+      [[503, 200, 503], 0],
+    ] as const)("discarding the bodies of the statuses %j ejects %i instances", async ([statuses, count]) => {
+      await serve((incoming, response) => void response.writeHead(Number(incoming.url?.slice(1))).write("half"));
+      const dispatcher = open({ ejection: { ...ejection, failures: 2 } });
+      for (const status of statuses) {
+        const controller = new AbortController();
+        const reading = (await call(`${url}${status}`, { dispatcher, signal: controller.signal }))();
+        controller.abort();
+        await expect(reading).rejects.toThrow();
+      }
+      expect(ejections).toHaveLength(count);
+    });
+
     test("a timeout during discovery, or another abort before the request is sent, ejects no instance", async () => {
       await serve((_, response) => void response.end("ok"));
       const dispatcher = open();
@@ -116,6 +132,49 @@ describe.each(calls)("%s", (_name, call) => {
       expect(await (await call(url, { dispatcher }))()).toBe("ok");
       expect(ejections).toEqual([]);
     });
+  });
+});
+
+describe("request() sends the values that it was called with", () => {
+  const target = { origin: "http://orders.service", path: "/", method: "GET" } as const;
+  const echo: RequestListener = ({ headers, url }, response) => void response.end(headers["tenant"] ?? url?.at(-1));
+  const reused =
+    <T>(option: string, value: T, change: (value: T, tenant: string) => unknown) =>
+    (tenant: string): object => {
+      change(value, tenant);
+      return { [option]: value };
+    };
+
+  test.for<[string, (tenant: string) => object]>([
+    ["a headers object", reused("headers", { tenant: "" }, (headers, tenant) => (headers.tenant = tenant))],
+    ["a header's array", reused("headers", { tenant: [""] }, (headers, tenant) => (headers.tenant[0] = tenant))],
+    ["a flat array", reused("headers", ["tenant", ""], (headers, tenant) => (headers[1] = tenant))],
+    ["a Map", reused("headers", new Map(), (headers, tenant) => headers.set("tenant", tenant))],
+    ["the global Headers", reused("headers", new Headers(), (headers, tenant) => headers.set("tenant", tenant))],
+    ["undici's Headers", reused("headers", new undici.Headers(), (headers, tenant) => headers.set("tenant", tenant))],
+    ["an iterator", (tenant) => ({ headers: [["tenant", tenant]].values() })],
+    ["a query", reused("query", { tenant: [""] }, (query, tenant) => (query.tenant[0] = tenant))],
+    ["a path", (tenant) => ({ path: `/${tenant}` })],
+  ])("in %s, after discovery and to a second instance", async ([, optionsFor]) => {
+    await serve(echo);
+    await using refusing = await refusingPort();
+    await registry.register({ name: "orders", address: "127.0.0.1", port: refusing.port });
+    const strategy = weighted(({ port }) => (port === refusing.port ? 1 : 1e-12));
+    const dispatcher = dispatcherOf({ strategy, ejection: false });
+    const options = { ...target };
+    const send = async (tenant: string) =>
+      (await dispatcher.request(Object.assign(options, optionsFor(tenant)))).body.text();
+    expect(await Promise.all(["a", "b", "c"].map(send))).toEqual(["a", "b", "c"]);
+    expect(await Promise.all(["d", "e", "f"].map(send))).toEqual(["d", "e", "f"]);
+  });
+
+  test("to keyOf, while it waits for discovery", async () => {
+    await serve(echo);
+    const paths: string[] = [];
+    const dispatcher = dispatcherOf({ keyOf: ({ path }) => void paths.push(path) });
+    const options = { ...target };
+    await Promise.all(["/a", "/b"].map((path) => dispatcher.request(Object.assign(options, { path }))));
+    expect(paths).toEqual(["/a", "/b"]);
   });
 });
 
