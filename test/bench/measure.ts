@@ -5,6 +5,8 @@ export interface Sample {
   readonly p99Us: number;
   /** The user and system time of the client process, per operation. */
   readonly cpuUsPerOp: number;
+  /** The share of the time in which a JVM's JIT compilers were busy. */
+  readonly jitShare?: number;
 }
 
 /** Runs `operation` `count` times with `inFlight` of them at a time and measures this process. */
@@ -55,7 +57,7 @@ export function median(values: readonly number[]): number {
 
 /** The median of each figure. */
 export function medianOf(samples: readonly Sample[]): Sample {
-  const of = (figure: keyof Sample): number => median(samples.map((sample) => sample[figure]));
+  const of = (figure: Exclude<keyof Sample, "jitShare">): number => median(samples.map((sample) => sample[figure]));
   return { opsPerSecond: of("opsPerSecond"), p50Us: of("p50Us"), p99Us: of("p99Us"), cpuUsPerOp: of("cpuUsPerOp") };
 }
 

@@ -7,7 +7,11 @@
  * etcd-server and postgresql. `QUORATE_CONNECT` selects a running ensemble, whose servers are assigned to the clients
  * round-robin. "fsync" and "failover" always start their own servers.
  *
- *     npm run bench:recipes [-- --rounds 5] [--only <part of a scenario's name>]... [--without <library>]...
+ * By default, only the short comparisons and "round trips" run. `--all` runs everything. `--only` selects from
+ * everything, by a whole name or a part of one. `--warm-up` multiplies the length of the warm-up: raise it if a table
+ * says "not warm".
+ *
+ *     npm run bench:recipes [-- --rounds 3] [--warm-up 1] [--all] [--only <name>]... [--without <library>]...
  */
 import { writeFile } from "node:fs/promises";
 import { env } from "node:process";
@@ -28,27 +32,35 @@ import { measureWaiters, waiterTable } from "./recipes/waiters.ts";
 
 const { values } = parseArgs({
   options: {
-    rounds: { type: "string", default: "5" },
-    only: { type: "string", multiple: true, default: [""] },
+    rounds: { type: "string", default: "3" },
+    "warm-up": { type: "string", default: "1" },
+    all: { type: "boolean", default: false },
+    only: { type: "string", multiple: true },
     without: { type: "string", multiple: true, default: [] },
   },
 });
 const rounds = Number(values.rounds);
+const warmUp = Number(values["warm-up"]);
+if (!(warmUp >= 0)) throw new Error(`--warm-up must be a number of at least 0, got ${values["warm-up"]}`);
+const short = scenarios.filter(({ command }) => command !== "distributed").map(({ name }) => name);
+const selection = values.only ?? (values.all ? [""] : [...short, "round trips"]);
 const base = `/recipes-bench-${process.pid}`;
 const isWhole = (only: string): boolean => scenarios.some(({ name }) => name === only);
 const isChosen = (name: string): boolean =>
-  values.only.some((only) => (isWhole(only) ? name === only : name.includes(only)));
+  selection.some((only) => (isWhole(only) ? name === only : name.includes(only)));
 const isCompared = (library: LibraryName): boolean => !values.without.includes(library);
 const chosen = scenarios.filter(({ name }) => isChosen(name));
 
 async function measureOn(servers: string): Promise<object> {
   const [server = ""] = servers.split(",");
-  const results = await compare(chosen, { servers, rounds, base, isCompared });
+  const results = await compare(chosen, { servers, rounds, warmUp, base, isCompared });
   const verdicts = verdictsOf(chosen, results);
   if (results.length > 0) console.log(`${resultTable(results)}\n\n${verdictTable(verdicts)}`);
   const roundTrips = isChosen("round trips") ? await countRoundTrips(server, `${base}-counted`) : [];
   if (roundTrips.length > 0) console.log(`\n${roundTripTable(roundTrips)}`);
-  const overload = isChosen("overload") ? await measureOverload({ servers, base: `${base}-overload`, isCompared }) : [];
+  const overload = isChosen("overload")
+    ? await measureOverload({ servers, base: `${base}-overload`, warmUp, isCompared })
+    : [];
   if (overload.length > 0) console.log(`\n${overloadTable(overload)}`);
   const waiters = isChosen("waiters") ? await measureWaiters(server, `${base}-waiters`, 10_000) : undefined;
   if (waiters !== undefined) console.log(`\n${waiterTable(waiters)}`);
@@ -70,8 +82,9 @@ async function measureOnEnsemble(): Promise<object> {
   await using ensemble = await ZooKeeperEnsemble.start({ nodes: 3, tickTimeMs: 2000 });
   const leader = await ensemble.leader();
   const servers = (await ensemble.directConnectString()).split(",");
-  // Connects the first client to a follower, like most clients in production.
-  if (leader?.id === 1) servers.reverse();
+  // The leader responds faster, so it has the same position in every run. The first client uses a follower.
+  if (leader !== undefined) servers.push(...servers.splice(leader.id - 1, 1));
+  console.warn(`Client i of every library connects to server i % 3 of ${servers.join(", ")}. The last is the leader.`);
   return await measureOn(servers.join(","));
 }
 
@@ -82,7 +95,14 @@ async function compareDurable(): Promise<Result[]> {
   const serversOf = await started.start();
   if (serversOf.quorate === undefined) return [];
   const isAvailable = (library: LibraryName): boolean => library in serversOf && isCompared(library);
-  return await compare(durable, { servers: serversOf.quorate, serversOf, rounds, base, isCompared: isAvailable });
+  return await compare(durable, {
+    servers: serversOf.quorate,
+    serversOf,
+    rounds,
+    warmUp,
+    base,
+    isCompared: isAvailable,
+  });
 }
 
 const measured = await measureOnEnsemble();

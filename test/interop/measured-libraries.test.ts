@@ -6,6 +6,7 @@ import { ownPath } from "../support/own-path.ts";
 
 const few: Readonly<Record<Scenario["command"], readonly number[]>> = {
   cycles: [2, 2, 4, 8],
+  permits: [2, 2, 4, 8, 1],
   handOvers: [3],
   views: [2, 0],
   arrivals: [2],
@@ -36,7 +37,7 @@ describe("benchmark hosts", () => {
       for (const [command, numbers] of Object.entries(few)) {
         if (host.name === "bare socket" && !withFloor.has(command)) continue;
         if (command === "drained" ? !drainers.has(host.name) : host.name === "hand-made") continue;
-        if (command === "distributed" && host.name === "kazoo") continue;
+        if ((command === "distributed" || command === "permits") && host.name === "kazoo") continue;
         const sample = await host.measure(command, connectString, directory, numbers);
         expect(sample.opsPerSecond).toBeGreaterThan(0);
       }

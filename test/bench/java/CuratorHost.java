@@ -20,6 +20,7 @@ import org.apache.curator.framework.CuratorFrameworkFactory;
 import org.apache.curator.framework.recipes.leader.LeaderLatch;
 import org.apache.curator.framework.recipes.leader.LeaderLatchListener;
 import org.apache.curator.framework.recipes.locks.InterProcessMutex;
+import org.apache.curator.framework.recipes.locks.InterProcessSemaphoreV2;
 import org.apache.curator.retry.ExponentialBackoffRetry;
 
 /** Runs the requested scenarios with Curator's recipes: see ../recipes/host.ts for the protocol, ../recipes/quorate-host.ts for the scenarios. */
@@ -51,6 +52,7 @@ public final class CuratorHost {
         int[] numbers = Arrays.stream(words, 3, words.length).mapToInt(Integer::parseInt).toArray();
         return switch (words[0]) {
             case "cycles" -> cycles(servers, base, numbers[0], numbers[1], numbers[2], numbers[3]);
+            case "permits" -> permits(servers, base, numbers[0], numbers[1], numbers[2], numbers[3], numbers[4]);
             case "handOvers" -> handOvers(servers, base, numbers[0]);
             case "views" -> CuratorViews.views(servers, base, numbers[0], numbers[1]);
             case "arrivals" -> CuratorViews.arrivals(servers, base, numbers[0]);
@@ -76,6 +78,21 @@ public final class CuratorHost {
             long start = System.nanoTime();
             mutex.acquire();
             mutex.release();
+            latencies[index] = System.nanoTime() - start;
+        });
+        return watch.measured(latencies);
+    }
+
+    private static String permits(String servers, String base, int clients, int limit, int lanes, int count, int holdMs) throws Exception {
+        List<InterProcessSemaphoreV2> semaphores = IntStream.range(0, clients)
+            .mapToObj(index -> new InterProcessSemaphoreV2(client(servers, index), base + "/semaphore", limit)).toList();
+        long[] latencies = new long[count];
+        Stopwatch watch = new Stopwatch();
+        inLanes(lanes, count, (index, lane) -> {
+            long start = System.nanoTime();
+            try (AutoCloseable lease = semaphores.get(lane % clients).acquire()) {
+                Thread.sleep(holdMs);
+            }
             latencies[index] = System.nanoTime() - start;
         });
         return watch.measured(latencies);
@@ -156,8 +173,9 @@ public final class CuratorHost {
         for (Future<Void> done : THREADS.invokeAll(work)) done.get();
     }
 
-    /** Measures elapsed time and the process's CPU time. */
+    /** Measures elapsed time, the process's CPU time and the time of its JIT compilers. */
     static final class Stopwatch {
+        private final long jit = ManagementFactory.getCompilationMXBean().getTotalCompilationTime();
         private final long cpu = SYSTEM.getProcessCpuTime();
         private final long start = System.nanoTime();
 
@@ -168,9 +186,10 @@ public final class CuratorHost {
         /** Adds the CPU time of other processes, which is read after the clock has stopped. */
         String measured(long[] latenciesNs, Callable<Double> otherCpuMs) throws Exception {
             double elapsedMs = (System.nanoTime() - start) / 1e6;
+            long jitMs = ManagementFactory.getCompilationMXBean().getTotalCompilationTime() - jit;
             double cpuMs = (SYSTEM.getProcessCpuTime() - cpu) / 1e6 + otherCpuMs.call();
             String latencies = Arrays.stream(latenciesNs).mapToObj(ns -> String.valueOf(ns / 1000)).collect(Collectors.joining(","));
-            return "{\"elapsedMs\":" + elapsedMs + ",\"cpuMs\":" + cpuMs + ",\"latenciesUs\":[" + latencies + "]}";
+            return "{\"elapsedMs\":" + elapsedMs + ",\"cpuMs\":" + cpuMs + ",\"jitMs\":" + jitMs + ",\"latenciesUs\":[" + latencies + "]}";
         }
     }
 }

@@ -1,21 +1,32 @@
 import { type Client, connect } from "@quorate/core";
 import { markdownTable } from "markdown-table";
-import { formatFigure, measure, medianOf, type Sample } from "../measure.ts";
+import { formatFigure, measure, medianOf, median as medianValue, type Sample } from "../measure.ts";
 import { entryOf } from "./entry.ts";
-import { type LibraryName, nodeHost, startHosts } from "./hosts.ts";
+import type { Host } from "./host.ts";
+import { HostPool, type LibraryName, nodeHost } from "./hosts.ts";
 import type { Scenario, Target } from "./scenarios.ts";
+import { warmJitShare, warmUpClient, warmUpScenario } from "./warm-up.ts";
 
 export interface Result {
   readonly scenario: string;
   readonly library: LibraryName;
   readonly median: Sample;
   readonly samples: readonly Sample[];
+  readonly floor: Floor;
+}
+
+/** The median times of plain requests to the first ZooKeeper server, through the scenario's proxy if it has one. */
+interface Floor {
+  readonly roundTripMs: number;
+  readonly createAndDeleteMs: number;
 }
 
 export interface CompareOptions {
   /** The addresses, assigned to the clients round-robin. */
   readonly servers: string;
   readonly rounds: number;
+  /** Multiplies the length of the warm-up. Default: 1. */
+  readonly warmUp?: number;
   /** The znode below which all scenarios run. */
   readonly base: string;
   /** Selects the libraries that Quorate is compared with. Default: all of each scenario. */
@@ -24,68 +35,95 @@ export interface CompareOptions {
   readonly serversOf?: Readonly<Partial<Record<LibraryName, string>>>;
 }
 
-/** Warm-up rounds, which are not counted: all three runtimes need thousands of operations to warm up. */
-const usualWarmUp = 4;
-
 /**
- * Runs every scenario on every host, in alternating rounds. Each scenario gets new processes, because JIT optimizations
- * for one can slow down the next.
+ * Runs every scenario on every host, in alternating rounds. The scenarios share each library's process, because a new
+ * JVM takes longer to warm up than a scenario takes to run.
  */
 export async function compare(scenarios: readonly Scenario[], options: CompareOptions): Promise<Result[]> {
   await using client = await connect(options.servers);
+  await using shared = new HostPool();
+  await using proxies = new DelayProxies(options.servers);
   const results: Result[] = [];
   for (const scenario of scenarios) {
-    const compared = await compareOne(scenario, options, client);
-    // Prints early results, because the remaining scenarios can take half an hour.
-    console.warn(`${resultTable(compared)}\n`);
+    const start = performance.now();
+    // A host keeps its consumer processes until it exits.
+    await using own = scenario.command === "distributed" ? new HostPool() : undefined;
+    const compared = await compareOne(
+      scenario,
+      options,
+      client,
+      own ?? shared,
+      await proxies.addresses(scenario.delayMs),
+    );
+    // Prints early results, because the remaining scenarios take minutes.
+    console.warn(`${resultTable(compared)}\n${((performance.now() - start) / 1000).toFixed(0)} s\n`);
     results.push(...compared);
   }
   if (results.length > 0) await client.delete(options.base, { recursive: true });
   return results;
 }
 
+/** One process for each delay. They outlive a scenario, because the hosts keep their sessions. */
+class DelayProxies implements AsyncDisposable {
+  readonly #servers: string;
+  readonly #hosts = new Map<number, Host>();
+
+  constructor(servers: string) {
+    this.#servers = servers;
+  }
+
+  async addresses(delayMs: number | undefined): Promise<string> {
+    if (delayMs === undefined) return this.#servers;
+    const host = this.#hosts.get(delayMs) ?? nodeHost("delay-proxy", "delay-proxy.ts");
+    this.#hosts.set(delayMs, host);
+    return (await host.ask<{ servers: string }>("delay", this.#servers, delayMs)).servers;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all([...this.#hosts.values()].map((host) => host[Symbol.asyncDispose]()));
+  }
+}
+
+async function measureFloor(servers: string, base: string): Promise<Floor> {
+  await using client = await connect(servers.split(",")[0] ?? servers);
+  const path = `${base}/floor`;
+  const writes = await measure(100, 1, async () => {
+    await client.create(path, null, { mode: "ephemeral" });
+    await client.delete(path);
+  });
+  const reads = await measure(100, 1, () => client.exists(base));
+  return { roundTripMs: reads.p50Us / 1000, createAndDeleteMs: writes.p50Us / 1000 };
+}
+
 async function compareOne(
-  {
-    name,
-    command,
-    numbers,
-    numbersOf,
-    rivals = ["curator", "kazoo"],
-    delayMs,
-    hasFloor,
-    instances = 0,
-    warmUpRounds = usualWarmUp,
-  }: Scenario,
-  { servers, rounds, base, isCompared = () => true, serversOf }: CompareOptions,
+  { name, command, numbers, numbersOf, rivals = ["curator", "kazoo"], hasFloor, instances = 0 }: Scenario,
+  { servers, rounds, base, warmUp = 1, isCompared = () => true, serversOf }: CompareOptions,
   client: Client,
+  pool: HostPool,
+  target: string,
 ): Promise<Result[]> {
   const others = [...rivals, ...(hasFloor ? (["bare socket"] as const) : [])];
-  await using started = await startHosts(["quorate", ...others.filter(isCompared)]);
-  const hosts = started.all;
-  await using proxy = delayMs === undefined ? undefined : nodeHost("delay-proxy", "delay-proxy.ts");
-  const target =
-    proxy === undefined ? servers : (await proxy.ask<{ servers: string }>("delay", servers, delayMs ?? 0)).servers;
-  const samples = hosts.map((): Sample[] => []);
-  const directories = hosts.map((host) => `${base}/${`${host.name} ${name}`.replaceAll(/\W+/g, "-")}`);
-  for (const directory of directories) {
+  const hosts = await pool.get(["quorate", ...others.filter(isCompared)], (host) =>
+    warmUpClient(host, servers, base, warmUp),
+  );
+  const directoryOf = (host: Host): string => `${base}/${`${host.name} ${name}`.replaceAll(/\W+/g, "-")}`;
+  const run = (host: Host<LibraryName>): Promise<Sample> =>
+    host.measure(command, serversOf?.[host.name] ?? target, directoryOf(host), numbersOf?.[host.name] ?? numbers);
+  for (const directory of hosts.map(directoryOf)) {
     await client.create(`${directory}/orders`, null, { parents: true });
     await measure(instances, 100, (index) => client.create(`${directory}/orders/${index}`, entryOf(index)));
   }
-  for (let round = 0; round < warmUpRounds + rounds; round++) {
-    for (const [index, host] of hosts.entries()) {
-      const address = serversOf?.[host.name] ?? target;
-      const sample = await host.measure(
-        command,
-        address,
-        directories[index] ?? base,
-        numbersOf?.[host.name] ?? numbers,
-      );
-      if (round >= warmUpRounds) samples[index]?.push(sample);
-    }
+  // Consumer processes start cold.
+  const factor = command === "distributed" ? 12 * warmUp : warmUp;
+  for (const host of hosts) await warmUpScenario(() => run(host), host.name === "curator" ? factor : factor / 3);
+  const samples = hosts.map((): Sample[] => []);
+  for (let round = 0; round < rounds; round++) {
+    for (const [index, host] of hosts.entries()) samples[index]?.push(await run(host));
   }
+  const floor = await measureFloor(target, base);
   return hosts.map((host, index) => {
     const own = samples[index] ?? [];
-    return { scenario: name, library: host.name, samples: own, median: medianOf(own) };
+    return { scenario: name, library: host.name, samples: own, median: medianOf(own), floor };
   });
 }
 
@@ -117,8 +155,20 @@ export function verdictsOf(scenarios: readonly Scenario[], results: readonly Res
   });
 }
 
+/** The spread of the rounds, and the conditions under which they ran. */
+function conditionsOf({ library, samples, floor }: Result): string[] {
+  const rates = samples.map(({ opsPerSecond }) => opsPerSecond);
+  const jit = medianValue(samples.map(({ jitShare = 0 }) => jitShare));
+  return [
+    `${formatFigure(Math.min(...rates))} to ${formatFigure(Math.max(...rates))}`,
+    library === "curator" ? `${(100 * jit).toFixed(0)}%${jit > warmJitShare ? ", not warm" : ""}` : "",
+    ...[floor.roundTripMs, floor.createAndDeleteMs].map((ms) => (library === "quorate" ? formatFigure(ms) : "")),
+  ];
+}
+
 export function resultTable(results: readonly Result[]): string {
-  const rows = results.map(({ scenario, library, median }) => {
+  const rows = results.map((row) => {
+    const { scenario, library, median } = row;
     const ours = results.find((result) => result.scenario === scenario && result.library === "quorate")?.median;
     const ratio = (figure: Target["figure"]): string =>
       ours === undefined || library === "quorate" ? "" : ratioOf(figure, ours, median).toFixed(2);
@@ -129,12 +179,13 @@ export function resultTable(results: readonly Result[]): string {
       formatFigure(p99Us / 1000),
       formatFigure(cpuUsPerOp),
     ];
-    return [scenario, library, ...figures, ratio("rate"), ratio("p50"), ratio("cpu")];
+    return [scenario, library, ...figures, ratio("rate"), ratio("p50"), ratio("cpu"), ...conditionsOf(row)];
   });
   const head = ["Scenario", "Client", "Operations/s", "p50 ms", "p99 ms", "CPU µs"];
   const ratios = ["Quorate's rate / this", "Quorate's p50 / this", "Quorate's CPU / this"];
-  const align = ["l", "l", ...Array.from({ length: 7 }, () => "r")];
-  return markdownTable([[...head, ...ratios], ...rows], { align });
+  const conditions = ["Rates of the rounds", "JIT busy", "Round trip ms", "Create and delete ms"];
+  const align = ["l", "l", ...Array.from({ length: 11 }, () => "r")];
+  return markdownTable([[...head, ...ratios, ...conditions], ...rows], { align });
 }
 
 export function verdictTable(verdicts: readonly Verdict[]): string {

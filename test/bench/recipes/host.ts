@@ -8,6 +8,8 @@ export interface Measured {
   readonly elapsedMs: number;
   /** User and system time of the whole process, and of its consumer processes. */
   readonly cpuMs: number;
+  /** The time of a JVM's JIT compilers, without those of its consumer processes. */
+  readonly jitMs?: number;
   /** The latency of each operation. */
   readonly latenciesUs: readonly number[];
 }
@@ -28,8 +30,9 @@ export class Host<Name extends string = string> implements AsyncDisposable {
   }
 
   async measure(scenario: string, servers: string, base: string, numbers: readonly number[]): Promise<Sample> {
-    const { elapsedMs, cpuMs, latenciesUs } = await this.ask<Measured>(scenario, servers, base, ...numbers);
-    return sampleOf(Float64Array.from(latenciesUs), elapsedMs, cpuMs);
+    const { elapsedMs, cpuMs, jitMs, latenciesUs } = await this.ask<Measured>(scenario, servers, base, ...numbers);
+    const sample = sampleOf(Float64Array.from(latenciesUs), elapsedMs, cpuMs);
+    return jitMs === undefined ? sample : { ...sample, jitShare: jitMs / elapsedMs };
   }
 
   async ask<Result extends object>(...words: readonly (string | number)[]): Promise<Result> {

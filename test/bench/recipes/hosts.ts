@@ -66,6 +66,24 @@ export interface Hosts extends AsyncDisposable {
   readonly all: readonly Host<LibraryName>[];
 }
 
+/** Starts each host at its first use, and keeps it running. */
+export class HostPool implements AsyncDisposable {
+  readonly #started = new Map<LibraryName, Hosts>();
+
+  async get(names: readonly LibraryName[], onStart: (host: Host) => Promise<void>): Promise<Host<LibraryName>[]> {
+    for (const name of names.filter((each) => !this.#started.has(each))) {
+      const hosts = await startHosts([name]);
+      this.#started.set(name, hosts);
+      for (const host of hosts.all) await onStart(host);
+    }
+    return names.flatMap((name) => this.#started.get(name)?.all ?? []);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all([...this.#started.values()].map((hosts) => hosts[Symbol.asyncDispose]()));
+  }
+}
+
 /** Starts the hosts whose libraries are installed, and prints a warning for each of the others. */
 export async function startHosts(names: readonly LibraryName[] = libraryNames): Promise<Hosts> {
   const all: Host<LibraryName>[] = [];

@@ -3,6 +3,7 @@ import { FaultProxy } from "@quorate/testing";
 import { markdownTable } from "markdown-table";
 import { formatFigure, measure } from "../measure.ts";
 import { type LibraryName, startHosts } from "./hosts.ts";
+import { warmUpClient } from "./warm-up.ts";
 
 /** A host's result for `closedLoop` and `openLoop`. */
 export interface HoldRate {
@@ -41,12 +42,13 @@ export async function measureOverload({
   servers,
   base,
   isCompared,
+  warmUp,
 }: {
+  readonly warmUp: number;
   readonly servers: string;
   readonly base: string;
   readonly isCompared: (library: LibraryName) => boolean;
 }): Promise<Overloaded[]> {
-  // `delay-proxy.ts` would busy-wait all the time, and take a core from the clients and the servers.
   const proxies = await Promise.all(
     servers.split(",").map((server) => {
       const { hostname: host, port } = new URL(`tcp://${server}`);
@@ -56,6 +58,7 @@ export async function measureOverload({
   try {
     const delayed = proxies.map(({ connectString }) => connectString).join(",");
     await using hosts = await startHosts(isCompared("curator") ? ["quorate", "curator"] : ["quorate"]);
+    for (const host of hosts.all) await warmUpClient(host, servers, base, warmUp);
     await using client = await connect(delayed);
     const results: Overloaded[] = [];
     for (const addedMs of addedRoundTripsMs) {

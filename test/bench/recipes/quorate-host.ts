@@ -4,7 +4,7 @@
  */
 import type { Client } from "@quorate/core";
 import { LeaderLatch, type Term } from "@quorate/leader";
-import { Mutex } from "@quorate/lock";
+import { Mutex, Semaphore } from "@quorate/lock";
 import { clientOf, clientsOf, inLanes, measured, pause } from "./quorate-clients.ts";
 import { fleetCommands } from "./quorate-fleet.ts";
 import { closedLoop, openLoop } from "./quorate-overload.ts";
@@ -46,6 +46,30 @@ async function cycles(
   );
 }
 
+/** Holds permits of one semaphore in `lanes` concurrent loops, which use the clients round-robin. */
+async function permits(
+  servers: string,
+  base: string,
+  clientCount: number,
+  limit: number,
+  lanes: number,
+  count: number,
+  holdMs: number,
+): Promise<object> {
+  const all = await clientsOf(servers, clientCount);
+  const semaphores = all.map((client) => new Semaphore(client, `${base}/semaphore`, { limit }));
+  const latenciesUs = new Float64Array(count);
+  return measured(latenciesUs, () =>
+    inLanes(lanes, count, async (index, lane) => {
+      const start = performance.now();
+      const lease = await (semaphores[lane % clientCount] as Semaphore).acquire();
+      await pause(holdMs);
+      await lease.release();
+      latenciesUs[index] = (performance.now() - start) * 1000;
+    }),
+  );
+}
+
 /**
  * Two candidates contend, and the leader resigns `count` times. Measures the time until the other candidate is
  * notified.
@@ -80,6 +104,7 @@ async function handOvers(servers: string, base: string, count: number): Promise<
 
 await serveCommands({
   cycles,
+  permits,
   handOvers,
   views,
   arrivals,

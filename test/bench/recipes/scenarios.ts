@@ -5,6 +5,7 @@ export interface Scenario {
   readonly name: string;
   readonly command:
     | "cycles"
+    | "permits"
     | "handOvers"
     | "views"
     | "arrivals"
@@ -24,8 +25,6 @@ export interface Scenario {
   readonly delayMs?: number;
   /** Whether a bare socket also runs the scenario, as a lower bound for any client. */
   readonly hasFloor?: true;
-  /** Overrides the default for scenarios that need more rounds to warm up. */
-  readonly warmUpRounds?: number;
   readonly targets: readonly Target[];
 }
 
@@ -47,6 +46,11 @@ interface Cycles {
 
 function cycles({ clients, locks, inFlight, count, handOffs = 0 }: Cycles): Pick<Scenario, "command" | "numbers"> {
   return { command: "cycles", numbers: [clients, locks, inFlight, count, handOffs] };
+}
+
+/** 40 callers on 10 clients each hold one of 100 permits for 50 ms, so a permit is always free. */
+function permits(count: number): Pick<Scenario, "command" | "numbers"> {
+  return { command: "permits", numbers: [10, 100, 40, count, 50] };
 }
 
 interface Increments {
@@ -114,55 +118,79 @@ export const durableScenarios: readonly Scenario[] = [
   durable("1,000 locks, 1 client, 100 in flight", { clients: 1, locks: 1000, inFlight: 100, count: 1000 }),
 ];
 
+/** The scenario on loopback, and with a round trip that is 2 ms longer. */
+function nearAndFar(near: Scenario, far: Partial<Scenario>): Scenario[] {
+  return [near, { ...near, name: `${near.name}, 2 ms away`, delayMs: 2, ...far }];
+}
+
 export const scenarios: readonly Scenario[] = [
-  {
-    name: "lock, 1 client",
-    ...cycles({ clients: 1, locks: 1, inFlight: 1, count: 1000 }),
-    hasFloor: true,
-    // Curator's CPU time for each operation keeps falling for about 30,000 operations.
-    warmUpRounds: 30,
-    targets: [
-      { figure: "rate", library: "curator", ratio: 1.2 },
-      { figure: "cpu", library: "curator", ratio: 0.45 },
-    ],
-  },
-  {
-    name: "lock, 1 client, 1 ms away",
-    ...cycles({ clients: 1, locks: 1, inFlight: 1, count: 250 }),
-    delayMs: 1,
-    hasFloor: true,
-    warmUpRounds: 16,
-    targets: [{ figure: "rate", library: "curator", ratio: 1.35 }],
-  },
-  {
-    name: "lock, 10 clients contending",
-    ...cycles({ clients: 10, locks: 1, inFlight: 10, count: 600 }),
-    targets: [{ figure: "rate", library: "curator", ratio: 1.1 }],
-  },
-  {
-    name: "lock, 1 client, 50 tasks",
-    ...cycles({ clients: 1, locks: 1, inFlight: 50, count: 300 }),
-    targets: noSlowerThanCurator,
-  },
-  {
-    name: "lock, 1 client, 50 tasks, with hand-offs",
-    ...cycles({ clients: 1, locks: 1, inFlight: 50, count: 300, handOffs: 32 }),
-    targets: [{ figure: "rate", library: "curator", ratio: 20 }],
-  },
-  {
-    name: "1,000 locks, 1 client, 100 in flight",
-    ...cycles({ clients: 1, locks: 1000, inFlight: 100, count: 1000 }),
-    targets: [
-      { figure: "rate", library: "curator", ratio: 3 },
-      { figure: "rate", library: "kazoo", ratio: 3 },
-    ],
-  },
+  ...nearAndFar(
+    {
+      name: "lock, 1 client",
+      ...cycles({ clients: 1, locks: 1, inFlight: 1, count: 500 }),
+      hasFloor: true,
+      targets: [
+        { figure: "rate", library: "curator", ratio: 1.2 },
+        { figure: "cpu", library: "curator", ratio: 0.45 },
+      ],
+    },
+    {
+      ...cycles({ clients: 1, locks: 1, inFlight: 1, count: 100 }),
+      targets: [{ figure: "rate", library: "curator", ratio: 1.35 }],
+    },
+  ),
+  ...nearAndFar(
+    {
+      name: "lock, 10 clients contending",
+      ...cycles({ clients: 10, locks: 1, inFlight: 10, count: 600 }),
+      targets: [{ figure: "rate", library: "curator", ratio: 1.1 }],
+    },
+    {
+      ...cycles({ clients: 10, locks: 1, inFlight: 10, count: 250 }),
+      targets: [{ figure: "rate", library: "curator", ratio: 1.2 }],
+    },
+  ),
+  ...nearAndFar(
+    {
+      name: "semaphore, 40 callers, 100 permits",
+      ...permits(400),
+      rivals: ["curator"],
+      targets: [],
+    },
+    permits(200),
+  ),
+  ...nearAndFar(
+    {
+      name: "lock, 1 client, 50 tasks",
+      ...cycles({ clients: 1, locks: 1, inFlight: 50, count: 300 }),
+      targets: noSlowerThanCurator,
+    },
+    { targets: [] },
+  ),
+  ...nearAndFar(
+    {
+      name: "lock, 1 client, 50 tasks, with hand-offs",
+      ...cycles({ clients: 1, locks: 1, inFlight: 50, count: 300, handOffs: 32 }),
+      targets: [{ figure: "rate", library: "curator", ratio: 20 }],
+    },
+    { targets: [] },
+  ),
+  ...nearAndFar(
+    {
+      name: "1,000 locks, 1 client, 100 in flight",
+      ...cycles({ clients: 1, locks: 1000, inFlight: 100, count: 1000 }),
+      targets: [
+        { figure: "rate", library: "curator", ratio: 3 },
+        { figure: "rate", library: "kazoo", ratio: 3 },
+      ],
+    },
+    { targets: [] },
+  ),
   {
     name: "latch, resign to next term",
     command: "handOvers",
     numbers: [80],
     hasFloor: true,
-    warmUpRounds: 25,
     targets: [
       { figure: "p50", library: "curator", ratio: 0.6 },
       { figure: "p50", library: "kazoo", ratio: 0.9 },
@@ -214,6 +242,7 @@ export const scenarios: readonly Scenario[] = [
   {
     name: "counter, 1 client, 100 callers",
     ...increments({ sessions: 1, callers: 100, count: 2000 }),
+    numbersOf: { curator: increments({ sessions: 1, callers: 100, count: 400 }).numbers },
     targets: noSlowerThanCurator,
   },
   {
