@@ -207,8 +207,8 @@ const projects: readonly Project[] = [
       "test/released/exports.test.ts",
       // Needs undici and the inspector.
       "test/embedded/cancellation/cancellation.test.ts",
-      // Needs NestJS.
-      "test/embedded/stops.test.ts",
+      // Need NestJS.
+      "test/embedded/{memory,stops}.test.ts",
       // Need the native driver.
       "test/embedded/{ephemeral-limit,lease-options,no-resumption}.test.ts",
     ],

@@ -7,13 +7,11 @@ import type { LockRunOptions } from "./lock.ts";
 /** A `run()` call whose callback owns one lock. */
 interface Run {
   readonly scope: OwnerScope;
-  readonly owner: unknown;
-  readonly lease: Lease;
   /**
-   * False after the callback has settled. Timers and promises that it started may keep the asynchronous context alive
-   * longer.
+   * Undefined after the callback has settled, because its timers and promises keep the asynchronous context longer. The
+   * lease's own promises keep the caller's context, so a job that schedules itself would retain every former lease.
    */
-  isActive: boolean;
+  hold: { readonly owner: unknown; readonly lease: Lease } | undefined;
 }
 
 interface Context {
@@ -39,9 +37,7 @@ export class OwnerScope {
    */
   ownerOf({ owner }: { readonly owner?: unknown }): unknown {
     const context = contexts.getStore();
-    return (
-      owner ?? context?.runs.findLast(({ scope, isActive }) => scope === this && isActive)?.owner ?? context?.owner
-    );
+    return owner ?? context?.runs.findLast(({ scope, hold }) => scope === this && hold)?.hold?.owner ?? context?.owner;
   }
 
   /**
@@ -50,8 +46,9 @@ export class OwnerScope {
    * @throws LeaseLostError if that call has lost the lock, or its timeout has passed
    */
   acquire<Held extends Lease | undefined>(owner: unknown, acquire: () => Promise<Held>): Promise<Held> {
-    const isEnclosing = (run: Run): boolean => run.scope === this && run.isActive && Object.is(run.owner, owner);
-    const enclosing = contexts.getStore()?.runs.findLast(isEnclosing)?.lease;
+    const isEnclosing = ({ scope, hold }: Run): boolean =>
+      scope === this && hold !== undefined && Object.is(hold.owner, owner);
+    const enclosing = contexts.getStore()?.runs.findLast(isEnclosing)?.hold?.lease;
     return acquireWithin(enclosing, async () => {
       try {
         // A callback may release or downgrade, and then acquire again.
@@ -71,13 +68,13 @@ export class OwnerScope {
   /** Runs `callback` as an owner of this lock only, and only until it settles. */
   async run<Held extends Lease, T>(owner: unknown, lease: Held, callback: (lease: Held) => Promise<T> | T): Promise<T> {
     const outer = contexts.getStore();
-    const run: Run = { scope: this, owner, lease, isActive: true };
-    const activeRuns = outer?.runs.filter(({ isActive }) => isActive) ?? [];
+    const run: Run = { scope: this, hold: { owner, lease } };
+    const activeRuns = outer?.runs.filter(({ hold }) => hold !== undefined) ?? [];
     try {
       const result = contexts.run({ owner: outer?.owner, runs: [...activeRuns, run] }, callback, lease);
       return isPromise(result) ? await result : result;
     } finally {
-      run.isActive = false;
+      run.hold = undefined;
     }
   }
 }

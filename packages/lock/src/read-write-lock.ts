@@ -1,4 +1,12 @@
-import { type Client, type Lease, NoNodeError, QuorateError, type Session, type SuspendedPolicy } from "@quorate/core";
+import {
+  type Client,
+  type Created,
+  type Lease,
+  NoNodeError,
+  QuorateError,
+  type Session,
+  type SuspendedPolicy,
+} from "@quorate/core";
 import {
   attemptWhenConnected,
   checkOptions,
@@ -399,12 +407,17 @@ async function createNestedHold(own: SessionHold, options: NestedHoldOptions): P
   const sequence = sequenceOf(lease.path);
   const prefix = queue.marker + formatSequence(sequence);
   const unshare = sharePosition(session, queue, sequence);
-  const { path, stat } = await retryInSession(session, () =>
-    session.create(joinPath(queue.directory, prefix), data, { mode: "ephemeral-sequential", protected: true }),
-  ).catch((error: unknown) => {
+  let created: Created;
+  // No closure here may refer to `lease`: each hold would retain the previous one for as long as the holds overlap.
+  try {
+    created = await retryInSession(session, () =>
+      session.create(joinPath(queue.directory, prefix), data, { mode: "ephemeral-sequential", protected: true }),
+    );
+  } catch (error) {
     unshare();
     throw error instanceof NoNodeError ? lease.fence.gone(error) : error;
-  });
+  }
+  const { path, stat } = created;
   const remove = (): Promise<void> => deleteOwnNode(session, path).then(unshare);
   try {
     // If the other hold's znode was deleted before the create, a waiter may have the lock by now. This read follows the

@@ -41,8 +41,18 @@ interface Hold {
   readonly lease: Lease;
   /** The calls with the same path that the method has made. They share its lock, so the lock cannot order them. */
   readonly nested: Turns;
-  /** False after the method has settled. Timers and promises that it started keep the asynchronous context longer. */
-  isRunning: boolean;
+}
+
+/** Emptied when the method settles, because its timers and promises keep the asynchronous context longer. */
+interface HoldRef {
+  hold: Hold | undefined;
+}
+
+interface Context {
+  /** The enclosing calls, the innermost last. */
+  readonly refs: readonly HoldRef[];
+  /** The innermost method's lease, even after its release. Absent while a call acquires or releases its lock. */
+  readonly lease?: Lease;
 }
 
 /** A call that does not have its lock yet. */
@@ -55,8 +65,11 @@ interface Waiter {
   timer?: ReturnType<typeof timers.setTimeout>;
 }
 
-/** The enclosing calls, the innermost last. */
-const holds = new AsyncLocalStorage<readonly Hold[]>();
+const contexts = new AsyncLocalStorage<Context>();
+
+function runningRefs(): HoldRef[] {
+  return contexts.getStore()?.refs.filter(({ hold }) => hold !== undefined) ?? [];
+}
 
 /**
  * The lease of the innermost enclosing method with `@WithLock()`. Work that outlives the method gets the released
@@ -65,8 +78,8 @@ const holds = new AsyncLocalStorage<readonly Hold[]>();
  * @throws InvalidArgumentError outside such a method
  */
 export function currentLease(): Lease {
-  const hold = holds.getStore()?.at(-1);
-  if (hold !== undefined) return hold.lease;
+  const lease = contexts.getStore()?.lease ?? runningRefs().at(-1)?.hold?.lease;
+  if (lease !== undefined) return lease;
   throw new InvalidArgumentError("currentLease() must be called inside a method with @WithLock()", {
     op: "currentLease",
   });
@@ -96,14 +109,15 @@ export class LockRunner {
 
   run(method: LockedMethod, path: string, call: () => Promise<unknown>): Promise<unknown> {
     const { name } = method;
-    return withCallerSignal(
-      { signal: this.#abandoned.signal },
-      { op: name, path },
-      () =>
-        // After `runTimeoutMs`, the call rejects immediately, and shutdown still waits until the lock is released.
-        new Promise((resolve, reject) => {
-          this.calls.track(name, this.#run(method, path, call, reject)).then(resolve, reject);
-        }),
+    const start = (): Promise<unknown> =>
+      // After `runTimeoutMs`, the call rejects immediately, and shutdown still waits until the lock is released.
+      new Promise((resolve, reject) => {
+        this.calls.track(name, this.#run(method, path, call, reject)).then(resolve, reject);
+      });
+    // The new lease keeps this context through its promises. With the caller's lease in it, a method that schedules
+    // itself would retain every former lease.
+    return contexts.run({ refs: runningRefs() }, () =>
+      withCallerSignal({ signal: this.#abandoned.signal }, { op: name, path }, start),
     );
   }
 
@@ -146,7 +160,8 @@ export class LockRunner {
     onTimeout: (error: unknown) => void,
   ): Promise<unknown> {
     const { timeoutMs, runTimeoutMs, reentrant, lockOptions } = method;
-    const outer = holds.getStore()?.filter(({ isRunning }) => isRunning) ?? [];
+    const refs = runningRefs();
+    const outer = refs.flatMap(({ hold }) => hold ?? []);
     const enclosing =
       reentrant === false ? undefined : outer.findLast((hold) => hold.runner === this && hold.lock.path === path);
     enclosing?.lease.assertHeld();
@@ -161,12 +176,13 @@ export class LockRunner {
     const wait = { timeoutMs, signal: waiter.controller.signal };
     let hold: Hold | undefined;
     const invoke = async (lease: Lease): Promise<unknown> => {
-      hold = { runner: this, lock, lease, nested, isRunning: true };
+      hold = { runner: this, lock, lease, nested };
+      const ref: HoldRef = { hold };
       this.#holds.add(hold);
       try {
-        return await holds.run([...outer, hold], call);
+        return await contexts.run({ refs: [...refs, ref], lease }, call);
       } finally {
-        hold.isRunning = false;
+        ref.hold = undefined;
       }
     };
     // A nested call enters the lock before it waits for its turn, so the lock stays held if its caller returns

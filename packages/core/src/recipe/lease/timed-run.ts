@@ -75,7 +75,9 @@ export async function runWithTimeout<Held extends Lease, T>(
  * @returns `nested` itself if `outer` has no timeout
  */
 export function inheritRunTimeout<Held extends Lease>(outer: Lease | undefined, nested: Held): Held {
-  return timeoutsOf(outer).reduceRight<Lease>((lease, { run }) => new TimedLease(lease, run, "nested"), nested) as Held;
+  // Without the filter, a callback that starts its own next run would pass on the timeouts of all former runs.
+  const timeouts = timeoutsOf(outer).filter(({ run }) => Number.isFinite(run.deadline));
+  return timeouts.reduceRight<Lease>((lease, { run }) => new TimedLease(lease, run, "nested"), nested) as Held;
 }
 
 /**

@@ -167,6 +167,7 @@ export class OwnContender {
     while (typeof this.#predecessor !== "string" && this.#predecessor.#isVacant) {
       this.#predecessor = this.#predecessor.#predecessor;
     }
+    this.#nearestBlocker = this.#predecessor;
     this.#untrack();
   }
 }
