@@ -8,12 +8,14 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { makeCertificates } from "../support/certificates.ts";
 import { eventually } from "../support/eventually.ts";
 
-/** Relays one connection. After `resume()`, the client finds all bytes since `pause()` in its socket. */
+/** Relays one client. After `resume()`, the client finds all bytes since `pause()` in its socket. */
 async function pausableRelay(port: number) {
   let client: Socket | undefined;
+  let upstream: Socket | undefined;
   const relay = createServer((socket) => {
     client = socket;
-    pipeline(socket, createConnection(port, "127.0.0.1"), socket, () => {});
+    upstream = createConnection(port, "127.0.0.1");
+    pipeline(socket, upstream, socket, () => {});
   });
   await once(relay.listen(0, "127.0.0.1"), "listening");
   onTestFinished(() => void relay.close());
@@ -21,6 +23,12 @@ async function pausableRelay(port: number) {
     connectString: `127.0.0.1:${(relay.address() as AddressInfo).port}`,
     pause: () => client?.cork(),
     resume: () => client?.uncork(),
+    /** Resumes with the bytes so far, followed by the end of the connection. */
+    hangUp(): void {
+      client?.uncork();
+      client?.destroy();
+    },
+    dropFurtherBytes: () => upstream?.unpipe(client),
     /** Runs `change`, and waits until its event is buffered. */
     async buffer(change: () => Promise<unknown>): Promise<void> {
       const before = client?.writableLength;
@@ -30,9 +38,9 @@ async function pausableRelay(port: number) {
   };
 }
 
-test.for([1, 2])(
-  "over TLS, a waiter after %i contenders enqueues again if its znode was deleted while it was paused at its turn",
-  async (ahead) => {
+test.for([1, 2].flatMap((ahead) => ["open", "closed"].map((connection) => ({ ahead, connection }))))(
+  "over TLS, a waiter after $ahead contenders enqueues again if its znode was deleted during a pause that leaves its connection $connection",
+  async ({ ahead, connection }) => {
     const { ca, server: tls } = await makeCertificates();
     await using server = await EmbeddedServer.start({ tls });
     const relay = await pausableRelay(server.port);
@@ -57,11 +65,22 @@ test.for([1, 2])(
     }
 
     relay.pause();
+    const pausedAt = performance.now();
     await relay.buffer(() => holder.release());
     const [name] = await other.children("/lock");
-    await relay.buffer(() => other.delete(`/lock/${name}`));
-    holder = await mutex.acquire();
-    relay.resume();
+    const takeOver = async (): Promise<void> => {
+      await other.delete(`/lock/${name}`);
+      holder = await mutex.acquire();
+    };
+    if (connection === "open") {
+      await relay.buffer(takeOver);
+      relay.resume();
+    } else {
+      relay.dropFurtherBytes();
+      await takeOver();
+      await eventually(() => performance.now() - pausedAt > 100);
+      relay.hangUp();
+    }
     await waiter.sync("/lock");
     expect(callback).not.toHaveBeenCalled();
 

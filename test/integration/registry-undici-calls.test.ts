@@ -168,6 +168,16 @@ describe("request() sends the values that it was called with", () => {
     expect(await Promise.all(["d", "e", "f"].map(send))).toEqual(["d", "e", "f"]);
   });
 
+  test.for(["headers", "query"])("without %s, so that an interceptor's default applies", async (option) => {
+    await serve(echo);
+    const agent = new undici.Agent().compose(
+      (dispatch) => (options, handler) => dispatch({ [option]: { tenant: "a" }, ...options }, handler),
+    );
+    const { body } = await dispatcherOf({ dispatcher: agent }).request(target);
+    expect(await body.text()).toBe("a");
+    await agent.close();
+  });
+
   test("to keyOf, while it waits for discovery", async () => {
     await serve(echo);
     const paths: string[] = [];

@@ -123,13 +123,9 @@ export function nextImmediate(): Promise<void> {
   return new Promise((resolve) => timers.setImmediate(resolve));
 }
 
-/**
- * Waits until the messages that a socket has received together are handled: TLS delivers one record at a time, and runs
- * promise reactions in between. A test may never advance a fake immediate, and then has no socket, so that one is skipped.
- */
-export function readPendingEvents(): Promise<void> | undefined {
-  const isFake = immediateSource().setImmediate !== realTimers.setImmediate && !isSimulated();
-  return isFake ? undefined : nextImmediate();
+/** Whether `nextImmediate()` waits until a test advances its fake timers. That is never so while sockets are in use. */
+export function hasFakeImmediates(): boolean {
+  return immediateSource().setImmediate !== realTimers.setImmediate && !isSimulated();
 }
 
 /** Node.js fires a timer immediately if its delay is longer than this. */

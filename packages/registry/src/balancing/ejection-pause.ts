@@ -51,14 +51,15 @@ export class EjectionPause {
   /** Called for an instance that only the limit keeps from being ejected. Returns whether a pause has begun. */
   tryBegin(
     trend: Trend,
-    ejectedFraction: number,
+    ejected: { readonly fraction: number; trends(): readonly Trend[] },
     { failures, ejectionMs, maxEjectionMs }: Policy,
     now: number,
   ): boolean {
     const keepsFailing = trend.excess >= excessFactor * failures && now - trend.failingSince >= minFailingMs;
-    if (!keepsFailing || ejectedFraction <= harmlessFraction) return false;
-    // If the last pause did not help this instance, and others work, it is broken and not overloaded.
-    const hasWorked = trend.succeededAt !== undefined && trend.succeededAt >= this.#last.from;
+    if (!keepsFailing || ejected.fraction <= harmlessFraction) return false;
+    // If the last pause did not help this instance, or none of the ejected ones, they are broken and not overloaded.
+    const wasHelped = ({ succeededAt = Number.NEGATIVE_INFINITY }: Trend): boolean => succeededAt >= this.#last.from;
+    const hasWorked = trend.succeededAt !== undefined && wasHelped(trend) && ejected.trends().some(wasHelped);
     if (!hasWorked && this.#failures < outageFactor * failures) return false;
     const relapses = hasWorked && now < this.#last.until + relapseFactor * ejectionMs ? this.#last.relapses + 1 : 0;
     const pauseMs = backoffMs(relapses, { initialMs: ejectionMs, maxMs: maxEjectionMs, jitter: 0 });

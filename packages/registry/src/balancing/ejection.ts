@@ -133,9 +133,13 @@ export class InstanceStats {
     // After an ejection, one failure is enough for the next one, until a call succeeds.
     const failuresToEject = record.ejections > 0 ? 1 : failures;
     if (record.failures < failuresToEject || this.#pause.isActive(now)) return false;
-    const { size } = this.ejected(enabled, now);
-    if (size >= Math.floor(enabled.length * maxFraction)) {
-      if (size > 0 && this.#pause.tryBegin(record, size / enabled.length, this.#policy, now)) this.#restoreAll();
+    const paths = this.ejected(enabled, now);
+    if (paths.size >= Math.floor(enabled.length * maxFraction)) {
+      const ejected = {
+        fraction: paths.size / enabled.length,
+        trends: () => Array.from(paths, (path) => this.#of(path)),
+      };
+      if (paths.size > 0 && this.#pause.tryBegin(record, ejected, this.#policy, now)) this.#restoreAll();
       return false;
     }
     record.ejectedUntil = now + backoffMs(record.ejections, { initialMs: ejectionMs, maxMs: maxEjectionMs, jitter: 0 });

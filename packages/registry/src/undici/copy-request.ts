@@ -6,7 +6,13 @@ import { type Dispatcher, Headers } from "undici";
  * the contents of the body.
  */
 export function copyRequest(request: Dispatcher.DispatchOptions): Dispatcher.DispatchOptions {
-  return { ...request, headers: copyFields(request.headers), query: copyFields(request.query) } as typeof request;
+  const { headers, query } = request;
+  // An absent option must stay absent, or it would override an interceptor's default.
+  return {
+    ...request,
+    ...(headers && { headers: copyFields(headers) }),
+    ...(query && { query: copyFields(query) }),
+  } as typeof request;
 }
 
 /** Keeps the form, because interceptors may rely on it, and leaves the validation to undici. */

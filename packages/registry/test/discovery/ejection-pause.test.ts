@@ -29,6 +29,10 @@ test("a pause does not recur if more instances are broken than may be ejected, a
   expect(pausesOf((index) => index < 3)).toEqual([1]);
 });
 
+test("a pause does not recur for short failures of one instance while the ejected ones are broken", () => {
+  expect(pausesOf((index, now) => index < 2 || (index === 2 && now % 20_000 > 18_000))).toEqual([19]);
+});
+
 test("no pause begins if all instances fail for less than a second", () => {
   expect(pausesOf((_, now) => now < 900)).toEqual([]);
 });
