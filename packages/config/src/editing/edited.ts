@@ -1,6 +1,7 @@
 import { decompress, type Format, utf8 } from "@quorate/core/internal";
 import { edit, type Path } from "./editor.ts";
-import { EditError, inexactNumbers } from "./exact-numbers.ts";
+import { EditError } from "./errors.ts";
+import { inexactNumbers } from "./exact-numbers.ts";
 import { differenceOf } from "./same.ts";
 import { type Splice, spliced } from "./splices.ts";
 import type { Syntax } from "./syntax.ts";

@@ -1,5 +1,6 @@
-import { assertExact, EditError, type InexactNumbers, numbersIn } from "./exact-numbers.ts";
-import { isMap, isSame, type Members, partnersOf } from "./same.ts";
+import { EditError } from "./errors.ts";
+import { assertExact, type InexactNumbers, numbersIn } from "./exact-numbers.ts";
+import { isRecord, isSame, type Members, partnersOf } from "./same.ts";
 import { beginsLine, commentAfter, lineAfter, lineBegin, marginAt, marginOf, type Splice } from "./splices.ts";
 import type { Child, Span, Style, Syntax } from "./syntax.ts";
 
@@ -26,16 +27,16 @@ function wantedChildren(
 ): Wanted[] | undefined {
   if (isReplaced(editing, span, before, after)) return undefined;
   // A document with only comments reads as null.
-  if (isMap(after)) return entriesOf(editing, span, isMap(before) ? before : {}, after, path);
+  if (isRecord(after)) return entriesOf(editing, span, isRecord(before) ? before : {}, after, path);
   return itemsOf(editing, span, before as unknown[], after as unknown[], path);
 }
 
 function isReplaced({ text, syntax }: Editing, span: Span, before: unknown, after: unknown): boolean {
-  const isMapStill = span.kind === "map" && isMap(after) && (isMap(before) || span.children.length === 0);
+  const isMapStill = span.kind === "map" && isRecord(after) && (isRecord(before) || span.children.length === 0);
   const isListStill = span.kind === "list" && Array.isArray(before) && Array.isArray(after);
   if (!isMapStill && !isListStill) return true;
   // Only tables have headers.
-  if (isListStill && span.children[0]?.isSection === true && !after.some(isMap)) return true;
+  if (isListStill && span.children[0]?.isSection === true && !after.some(isRecord)) return true;
   const isEmptied = Object.keys(after as object).length === 0;
   if (span.layout === "block") {
     // An emptied block disappears with its lines, unless it has its own header.

@@ -1,3 +1,5 @@
+import { EditError } from "./errors.ts";
+
 const literal = /0[xob][\da-f_]+|\d[\d_]*(?:\.\d[\d_]*)?(?:e[+-]?\d+)?/gi;
 /** From this number on, JavaScript prints an exponent, so the number is not mistaken for an exact integer. */
 const firstRounded = 1e21;
@@ -58,19 +60,3 @@ export function assertExact(value: unknown, inexact: ReadonlySet<number>, path: 
     for (const [key, item] of Object.entries(value)) assertExact(item, inexact, [...path, isList ? Number(key) : key]);
   }
 }
-
-/**
- * The edit would require a change elsewhere in the document, or would lose information. The message never includes a
- * value.
- */
-export class EditError extends Error {
-  readonly path: readonly PropertyKey[];
-
-  constructor(message: string, path: readonly PropertyKey[] = []) {
-    super(message);
-    this.path = path;
-  }
-}
-
-/** The stored form of a change is unknown. `set()` is not a remedy: it would lose the data that the draft lacks. */
-export class UnknownFormError extends EditError {}

@@ -5,13 +5,13 @@ import { isReference } from "../values.ts";
 
 export type Members = Readonly<Record<string, unknown>>;
 
-export function isMap(value: unknown): value is Members {
+export function isRecord(value: unknown): value is Members {
   return typeof value === "object" && value !== null && !Array.isArray(value) && isPlainObject(value);
 }
 
 /** The value of an own key, which excludes names like `toString`. */
 export function member(value: unknown, key: string): unknown {
-  return isMap(value) && Object.hasOwn(value, key) ? value[key] : undefined;
+  return isRecord(value) && Object.hasOwn(value, key) ? value[key] : undefined;
 }
 
 /**
@@ -37,7 +37,7 @@ export function differenceOf(
     }
     return undefined;
   }
-  if (isMap(a) && isMap(b)) {
+  if (isRecord(a) && isRecord(b)) {
     for (const key of Object.keys(a)) {
       const inner = Object.hasOwn(b, key) ? differenceOf(a[key], b[key], comparison) : [];
       if (inner !== undefined) return [key, ...inner];
@@ -139,7 +139,7 @@ function commonItems(ranges: Ranges, test: (i: number, j: number) => boolean): [
 
 /** Whether `b` is probably an edited `a`: at least half of the entries are equal. */
 function isMostlyEqual(a: unknown, b: unknown): boolean {
-  if (!isMap(a) || !isMap(b)) return false;
+  if (!isRecord(a) || !isRecord(b)) return false;
   const keys = Object.keys(a);
   const same = keys.filter((key) => Object.hasOwn(b, key) && isSame(a[key], b[key]));
   return same.length > 0 && same.length * 2 >= keys.length;
@@ -148,5 +148,5 @@ function isMostlyEqual(a: unknown, b: unknown): boolean {
 /** Whether `b` could be an edited `a`: both are lists, or maps with a common key. */
 function isRelated(a: unknown, b: unknown): boolean {
   if (Array.isArray(a)) return Array.isArray(b);
-  return isMap(a) && isMap(b) && Object.keys(a).some((key) => Object.hasOwn(b, key));
+  return isRecord(a) && isRecord(b) && Object.keys(a).some((key) => Object.hasOwn(b, key));
 }

@@ -1,7 +1,7 @@
 import { types } from "node:util";
 import { Reader } from "./brackets.ts";
-import { EditError } from "./exact-numbers.ts";
-import { isMap } from "./same.ts";
+import { EditError } from "./errors.ts";
+import { isRecord } from "./same.ts";
 import { lineAfter, lineBegin } from "./splices.ts";
 import type { Child, Extent, Span, Syntax } from "./syntax.ts";
 
@@ -188,7 +188,7 @@ function beforeComments(text: string, at: number): number {
 
 /** Formats one item of an array of tables. */
 function tableOf(names: readonly string[], value: unknown): string {
-  if (!isMap(value)) throw new TypeError("an array of tables can contain only tables");
+  if (!isRecord(value)) throw new TypeError("an array of tables can contain only tables");
   const lines = Object.entries(value).map(([name, item]) => `${keyOf(name)} = ${inline(item, {})}`);
   return [`[[${keysOf(names)}]]`, ...lines].join("\n");
 }

@@ -5,8 +5,8 @@
  * @module
  */
 import { types } from "node:util";
-import { isReference } from "../values.ts";
-import { isMap, isSame, member } from "./same.ts";
+import { isReference } from "../../values.ts";
+import { isRecord, isSame, member } from "../same.ts";
 
 /** A part of a schema's output. */
 export interface Source {
@@ -35,7 +35,7 @@ export function sourceOf(origin: Omit<Source, "parts">, draft: unknown, byDraft:
   const parts = new Map<string | number, Source>();
   const origins = Array.isArray(output)
     ? itemOrigins(Array.isArray(stored) ? stored : [], output).entries()
-    : Object.entries(isMap(output) ? output : {}).map(
+    : Object.entries(isRecord(output) ? output : {}).map(
         ([key, part]) => [key, { stored: member(stored, key), output: part }] as const,
       );
   for (const [key, part] of origins) parts.set(key, sourceOf(part, Reflect.get(draft, key), byDraft));
@@ -45,18 +45,20 @@ export function sourceOf(origin: Omit<Source, "parts">, draft: unknown, byDraft:
 
 /** A schema may sort or filter a list, so its items are found by the scalars that it has not converted. */
 function itemOrigins(stored: readonly unknown[], output: readonly unknown[]): Omit<Source, "parts">[] {
-  const keysOf = (item: unknown): (string | undefined)[] => (isMap(item) ? Object.keys(item) : [undefined]);
-  const scalarsAt = new Map(keysOf(stored[0]).map((key) => [key, new Set(stored.map((item) => scalarAt(item, key)))]));
+  const keysOf = (item: unknown): (string | undefined)[] => (isRecord(item) ? Object.keys(item) : [undefined]);
+  const scalarsAt = new Map(
+    keysOf(stored[0]).map((key) => [key, new Set(stored.map((item) => normalizedScalar(item, key)))]),
+  );
   // Each key of the output with the stored key that has its scalars, which the schema may have renamed.
   const keys = keysOf(output[0]).flatMap((to) => {
     const froms = scalarsAt.has(to) ? [to] : [...scalarsAt.keys()].filter((key) => !keysOf(output[0]).includes(key));
     return froms
-      .filter((from) => output.every((item) => scalarsAt.get(from)?.has(scalarAt(item, to))))
+      .filter((from) => output.every((item) => scalarsAt.get(from)?.has(normalizedScalar(item, to))))
       .slice(0, 1)
       .map((from) => ({ from, to }));
   });
   const textOf = (item: unknown, side: "from" | "to"): string =>
-    JSON.stringify(keys.map((key) => scalarAt(item, key[side])));
+    JSON.stringify(keys.map((key) => normalizedScalar(item, key[side])));
   const indexes = groupBy([...stored.keys()].toReversed(), (index) => textOf(stored[index], "from"));
   const twins = new Set([...indexes.values()].filter((group) => group.length > 1).flat());
   const found = output.map((item) => indexes.get(textOf(item, "to"))?.pop());
@@ -68,7 +70,7 @@ function itemOrigins(stored: readonly unknown[], output: readonly unknown[]): Om
 }
 
 /** Ignores the conversions that schemas often apply to a name: coercion, trimming, case and `new URL()`. */
-function scalarAt(item: unknown, key: string | undefined): string {
+function normalizedScalar(item: unknown, key: string | undefined): string {
   const value = key === undefined ? item : member(item, key);
   return isReference(value) && !(value instanceof URL) ? "" : String(value).trim().toLowerCase().replace(/\/$/, "");
 }
@@ -92,6 +94,6 @@ export function hidesData({ stored, output, parts }: Source, next: unknown): boo
   const { toJSON } = output as { readonly toJSON?: unknown };
   if (typeof toJSON === "function") return !isSame(toJSON.call(output), stored);
   const isOpen = (key: string): boolean => !parts.has(key) && member(next, key) === undefined;
-  if (isMap(stored) && isMap(output) && Object.keys(stored).some(isOpen)) return true;
+  if (isRecord(stored) && isRecord(output) && Object.keys(stored).some(isOpen)) return true;
   return [...parts].some(([key, part]) => hidesData(part, Reflect.get(next, key)));
 }

@@ -6,13 +6,13 @@ import {
   findDroppedEntries,
   type Invalid,
 } from "@quorate/core/internal";
-import { isReference, treeOf } from "../values.ts";
-import type { Path } from "./editor.ts";
-import { EditError, UnknownFormError } from "./exact-numbers.ts";
+import { isReference, treeOf } from "../../values.ts";
+import type { Path } from "../editor.ts";
+import { EditError, UnknownFormError } from "../errors.ts";
+import { isRecord, isSame, type Members, member } from "../same.ts";
+import type { Syntax } from "../syntax.ts";
 import { continuedItems } from "./list-items.ts";
-import { isMap, isSame, type Members, member } from "./same.ts";
 import { noSource, type Source } from "./sources.ts";
-import type { Syntax } from "./syntax.ts";
 
 const ambiguousInstance =
   "looks like the instance that it replaces, but would change the stored text; assign its stored form, such as a string";
@@ -116,7 +116,7 @@ class Merge {
 
   /** @param here the source of the value that `next` replaces */
   #part(here: Source, next: unknown, path: Path, isInMoved: boolean): unknown {
-    const isContainer = Array.isArray(next) || (isMap(next) && typeof next["toJSON"] !== "function");
+    const isContainer = Array.isArray(next) || (isRecord(next) && typeof next["toJSON"] !== "function");
     // Equal instances may be one object, such as a constant of the schema.
     const source = (isContainer || !isSame(next, here.output) ? this.#update.byDraft.get(next) : undefined) ?? here;
     const { stored, output } = source;
@@ -124,7 +124,7 @@ class Merge {
     const isMoved = isInMoved || source !== here;
     const isUntouched = isSame(next, output);
     if (stored !== undefined && isUntouched && (!isMoved || isSame(stored, output))) return stored;
-    if (!(Array.isArray(next) ? Array.isArray(stored) : isContainer && isMap(stored))) {
+    if (!(Array.isArray(next) ? Array.isArray(stored) : isContainer && isRecord(stored))) {
       if (!isUntouched) this.#expectChanged(source, next, path);
       else if (isMoved) this.#expectKept(source, path, stored === undefined ? "added" : "required");
       if (stored !== undefined && (isUntouched || isSame(next, stored))) return stored;
@@ -139,8 +139,8 @@ class Merge {
   }
 
   #map({ stored, output, parts }: Source, next: Members, path: Path, isMoved: boolean): unknown {
-    const keys = [...new Set([stored, next, output].flatMap((map) => (isMap(map) ? Object.keys(map) : [])))];
-    const isMerged = isMap(stored) && isMap(output);
+    const keys = [...new Set([stored, next, output].flatMap((map) => (isRecord(map) ? Object.keys(map) : [])))];
+    const isMerged = isRecord(stored) && isRecord(output);
     const entries = keys.map((key): [string, unknown] => {
       const [here = noSource, item, at] = [parts.get(key), member(next, key), [...path, key]];
       const isUntouched = isSame(item, here.output);
@@ -161,7 +161,7 @@ class Merge {
   #list({ stored, output, parts }: Source, next: readonly unknown[], path: Path, isMoved: boolean): unknown {
     const items = Array.isArray(output) ? [...parts.values()] : [];
     const shown = new Set(items.map(({ index }) => index));
-    if (Array.isArray(output) && Array.isArray(stored) && stored.some((item, i) => isMap(item) && !shown.has(i)))
+    if (Array.isArray(output) && Array.isArray(stored) && stored.some((item, i) => isRecord(item) && !shown.has(i)))
       throw new UnknownFormError("has stored objects that cannot be found in the schema's output", path);
     const continued = continuedItems(items, next, this.#update.byDraft, path);
     const merged = continued.map((old, position) => {

@@ -1,7 +1,7 @@
-import { isReference } from "../values.ts";
-import type { Path } from "./editor.ts";
-import { UnknownFormError } from "./exact-numbers.ts";
-import { isMap, member, partnersOf } from "./same.ts";
+import { isReference } from "../../values.ts";
+import type { Path } from "../editor.ts";
+import { UnknownFormError } from "../errors.ts";
+import { isRecord, member, partnersOf } from "../same.ts";
 import { groupBy, hidesData, type Source } from "./sources.ts";
 
 const nameKeys = ["id", "name"];
@@ -62,7 +62,7 @@ export function continuedItems(
     if (continued[index] === undefined) pair(index, scalars.get(item)?.pop());
     const old = continued[index];
     const namesakes = identifiers.map((key) => named(item, key));
-    if (!isMap(item) || identifiers.length === 0 || byDraft.has(item) || (old && namesakes.includes(old))) continue;
+    if (!isRecord(item) || identifiers.length === 0 || byDraft.has(item) || (old && namesakes.includes(old))) continue;
     const rivals = [old, ...namesakes.filter((namesake) => free.has(namesake as Source))];
     if (rivals.some((rival) => rival !== undefined && hidesData(rival, item)))
       throw new UnknownFormError(replacedItem, [...path, index]);
@@ -74,7 +74,7 @@ export function continuedItems(
 function uniqueKeys(items: readonly Source[]): Map<string, Map<unknown, Source>> {
   const first = items[0]?.output;
   const unique = new Map<string, Map<unknown, Source>>();
-  for (const key of Object.keys(isMap(first) ? first : {})) {
+  for (const key of Object.keys(isRecord(first) ? first : {})) {
     const byName = new Map(items.map((item) => [member(item.output, key), item]));
     if (byName.size === items.length && !byName.has(undefined) && ![...byName.keys()].some(isReference))
       unique.set(key, byName);
