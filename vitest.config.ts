@@ -122,6 +122,7 @@ const projects: readonly Project[] = [
       "packages/testing/test/embedded/vitest-fixture.test.ts",
       // Needs pino, winston, Fastify and NestJS.
       "test/docs/loggers.test.ts",
+      "test/docs/error-copies.test.ts",
       // Needs promtool.
       "packages/otel/test/alerts.test.ts",
       // Need openssl and git.

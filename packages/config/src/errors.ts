@@ -19,7 +19,8 @@ export class ConfigInvalidError extends InvalidValueError {
   // A getter, because test runners copy an error's own properties into JSON, which cannot hold a bigint.
   /** The zxid of the write that stored the value; undefined for a new value. */
   get mzxid(): bigint | undefined {
-    return this.#mzxid;
+    // A copy, such as a redacting logger makes, has no private fields.
+    return #mzxid in this ? this.#mzxid : undefined;
   }
 
   /** The error's fields and message, with `mzxid` as a decimal string. */

@@ -82,7 +82,8 @@ export class LeakError extends QuorateError {
 
   // A getter, because test runners copy an error's own properties into JSON, which cannot hold a bigint.
   get leaks(): Leaks {
-    return this.#leaks;
+    // A copy, such as a redacting logger makes, has no private fields.
+    return #leaks in this ? this.#leaks : { sessions: [], watches: [], ephemerals: [] };
   }
 
   /** The error's fields and message, with session ids as hexadecimal strings. */
