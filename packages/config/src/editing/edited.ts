@@ -1,10 +1,20 @@
 import { decompress, type Format, utf8 } from "@quorate/core/internal";
-import { edit, type Path } from "./editor.ts";
+import { edit, type Path, type Strategy } from "./editor.ts";
 import { EditError } from "./errors.ts";
 import { inexactNumbers } from "./exact-numbers.ts";
 import { differenceOf } from "./same.ts";
 import { type Splice, spliced } from "./splices.ts";
-import type { Syntax } from "./syntax.ts";
+import type { Span, Syntax } from "./syntax.ts";
+
+/**
+ * In order of preference. In YAML, a block string can absorb the comments or blank lines after it, and moved text can
+ * put an alias before its anchor.
+ */
+const strategies: readonly Strategy[] = [true, false].flatMap((movesText) =>
+  [false, true].flatMap((quotesLines) =>
+    [true, false].map((keepsAliases) => ({ movesText, quotesLines, keepsAliases })),
+  ),
+);
 
 /**
  * Edits a document that decodes to `before` so that it decodes to `after`.
@@ -18,25 +28,36 @@ export async function edited(
   before: unknown,
   after: unknown,
 ): Promise<Uint8Array> {
-  let difference: Path = [];
-  for (const keepsAliases of [true, false]) {
-    const result = rewritten(syntax, decompress(data), before, after, keepsAliases);
+  const tried = new Set<string>();
+  let [cause, difference]: [string | undefined, Path] = [undefined, []];
+  for (const strategy of strategies) {
+    const result = rewritten(syntax, decompress(data), before, after, strategy);
+    const text = utf8(result);
+    if (tried.has(text)) continue;
+    tried.add(text);
     const reading = await format.decode(result);
     if (reading.kind === "missing") throw new EditError("would leave the document empty, which counts as missing");
     const found = reading.kind === "value" ? differenceOf(reading.value, after) : [];
     if (found === undefined) return result;
     difference = found;
+    cause = reading.kind === "value" ? aliasCause(text, syntax.locate(text), found) : syntax.brokenAlias?.(text);
   }
-  throw new EditError("would decode to a different value after the edit", difference);
+  throw new EditError(cause ?? "would decode to a different value after the edit", difference);
 }
 
-function rewritten(
-  syntax: Syntax,
-  data: Uint8Array,
-  before: unknown,
-  after: unknown,
-  keepsAliases: boolean,
-): Uint8Array {
+/** Names the alias that supplies the value at the path, directly or through a merge key. */
+function aliasCause(text: string, span: Span, [key, ...rest]: Path): string | undefined {
+  const own = span.children.find((child, i) => (child.key ?? i) === key);
+  if (own !== undefined) return aliasCause(text, own.span, rest);
+  const source = (span.kind === "map" && span.children.find((child) => child.key === undefined)?.span) || span;
+  const candidates = source.kind === "list" ? source.children.map((child) => child.span) : [source];
+  const names = candidates.flatMap(({ isAlias, start, end }) => (isAlias === true ? text.slice(start, end) : []));
+  return names.length === 0
+    ? undefined
+    : `comes from the alias ${names.join(" or ")}, and must change together with its anchor`;
+}
+
+function rewritten(syntax: Syntax, data: Uint8Array, before: unknown, after: unknown, strategy: Strategy): Uint8Array {
   const original = utf8(data);
   const lineEnd = original.includes("\r\n") ? "\r\n" : "\n";
   // Lines are easier to add and remove if all of them end with a line break.
@@ -44,7 +65,7 @@ function rewritten(
   const text = lacksFinalLineEnd ? original + lineEnd : original;
   const step = /^(?: +|\t)(?=\S)/m.exec(text)?.[0] ?? "  ";
   const splices: Splice[] = [];
-  const editing = { text, syntax, step, inexact: inexactNumbers(text), keepsAliases, splices };
+  const editing = { text, syntax, step, inexact: inexactNumbers(text), ...strategy, splices };
   edit(editing, syntax.locate(text), before, after, []);
   const result = spliced(
     text,

@@ -1,34 +1,26 @@
 import { EditError } from "./errors.ts";
 import { assertExact, type InexactNumbers, numbersIn } from "./exact-numbers.ts";
+import { type Origins, withComments, withMoves } from "./moved-items.ts";
 import { isRecord, isSame, type Members, partnersOf } from "./same.ts";
-import { beginsLine, commentAfter, lineAfter, lineBegin, marginAt, marginOf, type Splice } from "./splices.ts";
+import { beginsLine, commentAfter, lineAfter, lineBegin, marginAt, marginOf, type Splice, spliced } from "./splices.ts";
 import type { Child, Span, Style, Syntax } from "./syntax.ts";
 
 /** Records the splices that turn `before` into `after`, touching only the parts that differ. @throws EditError */
 export function edit(editing: Editing, span: Span, before: unknown, after: unknown, path: Path): void {
   if (isSame(before, after) || (span.isAlias === true && editing.keepsAliases)) return;
   const { text, splices } = editing;
-  const wanted = wantedChildren(editing, span, before, after, path);
-  if (wanted === undefined) {
+  if (isReplaced(editing, span, before, after)) {
     const { start, end } = span;
     const style = { like: text.slice(start, end), indentation: marginAt(text, start) };
     splices.push({ start, end, text: written(editing, after, path, style) });
-  } else if (span.layout === "flow") editFlow(editing, span, wanted, path);
-  else editBlock(editing, span, wanted, path);
+  } else if (isRecord(after)) {
+    // A document with only comments reads as null.
+    editChildren(editing, span, entriesOf(editing, span, isRecord(before) ? before : {}, after, path), path);
+  } else editList(editing, span, before as Items, after as Items, path);
 }
 
-/** Undefined if the value must be replaced as a whole. */
-function wantedChildren(
-  editing: Editing,
-  span: Span,
-  before: unknown,
-  after: unknown,
-  path: Path,
-): Wanted[] | undefined {
-  if (isReplaced(editing, span, before, after)) return undefined;
-  // A document with only comments reads as null.
-  if (isRecord(after)) return entriesOf(editing, span, isRecord(before) ? before : {}, after, path);
-  return itemsOf(editing, span, before as unknown[], after as unknown[], path);
+function editChildren(editing: Editing, span: Span, wanted: readonly Wanted[], path: Path): void {
+  (span.layout === "flow" ? editFlow : editBlock)(editing, span, wanted, path);
 }
 
 function isReplaced({ text, syntax }: Editing, span: Span, before: unknown, after: unknown): boolean {
@@ -71,23 +63,42 @@ function entriesOf(editing: Editing, span: Span, before: Members, after: Members
   return wanted;
 }
 
-function itemsOf(
-  editing: Editing,
-  span: Span,
-  before: readonly unknown[],
-  after: readonly unknown[],
-  path: Path,
-): Wanted[] {
+function editList(editing: Editing, span: Span, before: Items, after: Items, path: Path): void {
   const { children } = span;
   const partners = partnersOf(before, after);
   const kept = new Set(partners);
   const removed = before.filter((_, i) => !kept.has(i));
   if (removed.length > 0) assertUnambiguous(editing, before, removed, path);
-  return after.map((value, i): Wanted => {
+  // Numbers that are equal only in JavaScript do not show which text has moved.
+  const isAmbiguous = (number: number): boolean => editing.inexact.ambiguous.has(number);
+  const movesText = editing.movesText && span.hasMovableItems === true && ![...numbersIn(before)].some(isAmbiguous);
+  const origins = movesText ? withMoves(before, after, partners) : partners;
+  if (origins !== partners) return reorder(editing, span, before, after, origins, path);
+  const wanted = after.map((value, i): Wanted => {
     const partner = partners[i];
     if (partner === undefined) return { kind: "new", key: undefined, value };
     return changed(editing, span, children[partner] as Child, before[partner], value, [...path, i]);
   });
+  editChildren(editing, span, wanted, path);
+}
+
+/** The remaining items of a block list exchange their text. The lines between them stay in place. */
+function reorder(editing: Editing, span: Span, before: Items, after: Items, origins: Origins, path: Path): void {
+  const kept = new Set(origins);
+  const children = withComments(editing.text, span).map((item, i) => (kept.has(i) ? item : span.children[i]) as Child);
+  const places = children.filter((_, i) => kept.has(i)).toReversed();
+  const wanted = origins.map((from, i): Wanted => {
+    if (from === undefined) return { kind: "new", key: undefined, value: after[i] };
+    const [item, source, place] = [span.children[from], children[from], places.pop()] as [Child, Child, Child];
+    // Changes inside the item must move with its text.
+    const inner: Editing = { ...editing, splices: [] };
+    const result = changed(inner, span, item, before[from], after[i], [...path, i]);
+    editBlock(inner, { ...span, children: [item] }, [result], path);
+    const text = spliced(editing.text, inner.splices, source.start, source.end + 1);
+    editing.splices.push({ start: place.start, end: place.end + 1, text });
+    return { kind: "kept", child: place };
+  });
+  editBlock(editing, { ...span, children }, wanted, path);
 }
 
 /**
@@ -127,19 +138,27 @@ function changed(
 export type Path = readonly PropertyKey[];
 
 /** A document that is being changed. */
-export interface Editing {
+export interface Editing extends Strategy {
   readonly text: string;
   readonly syntax: Syntax;
   /** One step of indentation. */
   readonly step: string;
   readonly inexact: InexactNumbers;
+  /** The changes so far. */
+  readonly splices: Splice[];
+}
+
+/** The choices whose effect is known only after the result is decoded. */
+export interface Strategy {
   /**
    * If true, values that come from an alias or a merge key are expected to change at their source. If false, they are
    * written out explicitly.
    */
   readonly keepsAliases: boolean;
-  /** The changes so far. */
-  readonly splices: Splice[];
+  /** If false, moved items are written like new ones. */
+  readonly movesText: boolean;
+  /** If true, new strings of several lines are quoted on one line. */
+  readonly quotesLines: boolean;
 }
 
 /** One child of a list or a map after the edit. */
@@ -152,7 +171,7 @@ export type Wanted =
 
 /** The text of a new value. @throws EditError */
 function written(
-  { syntax, step, inexact }: Editing,
+  { syntax, step, inexact, quotesLines }: Editing,
   value: unknown,
   path: Path,
   style: Omit<Style, "step">,
@@ -160,7 +179,7 @@ function written(
 ): string {
   assertExact(value, inexact.all, path);
   try {
-    return write({ ...style, step });
+    return write({ ...style, step, quotesLines });
   } catch (error) {
     throw new EditError(error instanceof EditError ? error.message : "cannot be written in this format", path);
   }
@@ -233,7 +252,8 @@ function linesOf(editing: Editing, parent: Span, { key, value, sibling, copiesSt
 function replaceChild({ text, syntax }: Editing, { start, end, span }: Child, lines: string): Splice {
   const comment = syntax.hasComments ? commentAfter(text, end) : "";
   const [first = "", ...others] = lines.split("\n");
-  const remark = span.kind === "scalar" ? comment.trimEnd() : "";
+  const beforeValue = /(?:^-|:)(?: +[&!]\S*)*(\s+#.*)/s.exec(text.slice(start, span.start))?.[1] ?? "";
+  const remark = beforeValue.trimEnd() + (span.kind === "scalar" || span.layout === "flow" ? comment.trimEnd() : "");
   return { start, end: end + comment.length, text: [first + remark, ...others].join("\n") };
 }
 
@@ -260,9 +280,15 @@ function remove({ text, splices }: Editing, child: Child, next: Child | undefine
       splices.push({ start: lineBegin(text, start), end: last + blank, text: "" });
     }
     // An item's first entry shares a line with the dash, so the next entry moves up.
-    else if (next !== undefined) splices.push({ start, end: next.start, text: "" });
+    else if (next !== undefined) splices.push({ start, end: startWithComments(text, end, next), text: "" });
     else throw new EditError("cannot be removed in place", child.key === undefined ? path : [...path, child.key]);
   }
+}
+
+/** The start of `next`, or of the first comment line between `from` and `next`. */
+function startWithComments(text: string, from: number, next: Child): number {
+  const comment = /\n[ \t]*(?=#)/.exec(text.slice(from, next.start));
+  return comment === null ? next.start : from + comment.index + comment[0].length;
 }
 
 /** Edits a bracketed collection: inserts new children, and deletes removed ones with their commas. */
@@ -345,14 +371,19 @@ function removeOthers(editing: Editing, { kind, children, start, end }: Span, ke
     }
     while (i + 1 < children.length && !kept.has(children[i + 1] as Child)) i++;
     const next = children[i + 1];
-    if (next !== undefined) {
-      splices.push({ start: first.start, end: next.start, text: "" });
-      continue;
-    }
     const last = children[i] as Child;
-    const from = start + 1 + text.slice(start + 1, first.start).trimEnd().length;
     const comma = commaAfter(editing, last.end, end);
     const to = comma === undefined ? last.end : comma + 1;
+    if (next !== undefined) {
+      // A comment on a shared line is not only about the removed child.
+      const isShared = text.slice(to, next.start).includes("#") && !beginsLine(text, first.start);
+      splices.push({ start: first.start, end: isShared ? to : startWithComments(text, to, next), text: "" });
+      continue;
+    }
+    // The closing bracket must not move into a comment.
+    const keepsLine =
+      text.slice(survivor?.end ?? start, first.start).includes("#") && !text.slice(to, end).includes("\n");
+    const from = keepsLine ? first.start : start + 1 + text.slice(start + 1, first.start).trimEnd().length;
     splices.push({ start: from, end: to + (syntax.hasComments ? commentAfter(text, to).length : 0), text: "" });
     // If the format allows a trailing comma, keep one that ends a line.
     const mayStay =

@@ -7,10 +7,10 @@ export interface Splice extends Extent {
   readonly isSection?: boolean | undefined;
 }
 
-/** Applies all splices together. Their offsets refer to the original text. */
-export function spliced(text: string, splices: readonly Splice[]): string {
+/** Applies all splices together, to the text between `start` and `end`. Their offsets refer to the original text. */
+export function spliced(text: string, splices: readonly Splice[], start = 0, end: number = text.length): string {
   const parts: string[] = [];
-  let at = 0;
+  let at = start;
   // If one splice inserts where another begins, the insertion comes first.
   const inOrder = splices.toSorted(
     (a, b) => a.start - b.start || a.end - b.end || Number(a.isSection ?? false) - Number(b.isSection ?? false),
@@ -20,7 +20,7 @@ export function spliced(text: string, splices: readonly Splice[]): string {
     parts.push(text.slice(at, splice.start), splice.text);
     at = splice.end;
   }
-  parts.push(text.slice(at));
+  parts.push(text.slice(at, end));
   return parts.join("");
 }
 

@@ -6,6 +6,8 @@ export interface Syntax {
   /** Whether `#` comments are allowed between brackets. */
   readonly hasComments: boolean;
   locate(text: string): Span;
+  /** Describes an alias of an edited document that cannot be resolved; undefined if there is none. */
+  brokenAlias?(text: string): string | undefined;
   /** The value that readers will decode for a scalar; undefined if the format omits it. */
   normalize(value: unknown): unknown;
   /** Formats a value on one line, or between brackets. */
@@ -26,6 +28,8 @@ export interface Style {
   readonly sibling?: string | undefined;
   /** The indentation of the value's line, if a value may take several lines. */
   readonly indentation?: string | undefined;
+  /** Whether a string of several lines must be quoted on one line. */
+  readonly quotesLines?: boolean | undefined;
 }
 
 /** The location and structure of a value in a document. */
@@ -40,6 +44,8 @@ export interface Span extends Extent {
   readonly prefix?: readonly string[] | undefined;
   /** Whether it is a reference to a value elsewhere in the document. */
   readonly isAlias?: boolean | undefined;
+  /** Whether it is a block list whose items can exchange their lines. */
+  readonly hasMovableItems?: boolean | undefined;
   /** Whether its form can only be replaced as a whole. */
   readonly isFixed?: boolean | undefined;
 }

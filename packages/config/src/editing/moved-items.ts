@@ -1,0 +1,55 @@
+import { isRecord, isSame } from "./same.ts";
+import { beginsLine, lineAfter, lineBegin, marginOf } from "./splices.ts";
+import type { Child, Span } from "./syntax.ts";
+
+/** For each item of the new list, its index in the old list; undefined if the item is new. */
+export type Origins = readonly (number | undefined)[];
+
+/** Corrects `partners`, which preserves order, for unchanged items that have moved. Equal items keep their order. */
+export function withMoves(before: readonly unknown[], after: readonly unknown[], partners: Origins): Origins {
+  const unmoved = partners.map((from, i) => (from !== undefined && isSame(before[from], after[i]) ? from : undefined));
+  const free = new Set(before.keys());
+  const take = (from = -1): number | undefined => (free.delete(from) ? from : undefined);
+  for (const from of unmoved) take(from);
+  const byValue = new Map<string, number[]>();
+  for (const from of [...free].toReversed()) {
+    const key = fingerprint(before[from]);
+    if (!byValue.has(key)) byValue.set(key, []);
+    byValue.get(key)?.push(from);
+  }
+  const unchanged = unmoved.map((from, i) => from ?? take(byValue.get(fingerprint(after[i]))?.pop()));
+  if (isSame(unchanged, unmoved)) return partners;
+  // A changed item takes the text with its first entry, usually a name, if only one of the remaining items has it.
+  const byName = new Map<string, number | undefined>();
+  for (const from of free) byName.set(nameOf(before[from]), byName.has(nameOf(before[from])) ? undefined : from);
+  const named = unchanged.map((from, i) => from ?? take(byName.get(nameOf(after[i]))));
+  return named.map((from, i) => from ?? take(partners[i])).map((from, i) => from ?? take(i));
+}
+
+const nameOf = (item: unknown): string => fingerprint(isRecord(item) ? Object.entries(item)[0] : item);
+
+/** Equal values have the same fingerprint, so that a long list needs no pairwise comparison. */
+function fingerprint(value: unknown): string {
+  if (Array.isArray(value)) return `[${value.map(fingerprint).join()}]`;
+  if (isRecord(value)) return `{${Object.entries(value).map(fingerprint).toSorted().join()}}`;
+  return typeof value === "string" ? JSON.stringify(value) : String(value);
+}
+
+/** Extends each item of a block list to the comment lines directly above its dash, and to those indented below it. */
+export function withComments(text: string, list: Span): Child[] {
+  const margin = marginOf(text, list.start);
+  // The blank lines after a `|+` string are part of its value.
+  const blank = /[|>]\d?\+\d?\s/.test(text.slice(list.start, list.end)) ? "| *\\r?\\n" : "";
+  const below = new RegExp(`(?:(?: *\\r?\\n)*${margin} +#.*\\r?\\n${blank})*`, "y");
+  return list.children.map(({ start, end, span }) => {
+    let first = start;
+    while (first > margin.length && beginsLine(text, first)) {
+      const above = lineBegin(text, first - margin.length - 1);
+      if (!text.startsWith(`${margin}#`, above)) break;
+      first = above + margin.length;
+    }
+    below.lastIndex = lineAfter(text, end);
+    below.test(text);
+    return { start: first, end: below.lastIndex - 1, span };
+  });
+}
