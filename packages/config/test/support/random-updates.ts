@@ -11,10 +11,10 @@ export interface RandomUpdate {
   readonly schema: z.ZodType;
   readonly stored: Loose;
   readonly change: (document: Loose) => void;
-  /** Whether a copy of an item gets another identifier. */
-  readonly renamesCopy: boolean;
-  /** Whether a new item may take the place of a removed one. */
-  readonly replacesItem: boolean;
+  /** Whether a new object may or may not continue an old item. */
+  readonly isAmbiguous: boolean;
+  /** Whether a copy may count as a new item, in a document without stripped keys to warn of. */
+  readonly isStatedLimit: boolean;
   /** Whether `written` is the stored document after the change. */
   readonly isRight: (written: unknown) => boolean;
 }
@@ -89,7 +89,7 @@ export function randomUpdate(seed: number): RandomUpdate {
       renameCopy: (document) => mapChosen(document, (each) => ({ ...each, [key]: fresh[key] })),
       replace: (document) => mapChosen(document, () => ({ ...fresh })),
     };
-    const kind = random.pick(Object.keys(changes).filter((each) => !isStatedLimit(new Set([...kinds, each]))));
+    const kind = random.pick(Object.keys(changes));
     kinds.add(kind);
     return changes[kind] as RandomUpdate["change"];
   });
@@ -114,8 +114,8 @@ export function randomUpdate(seed: number): RandomUpdate {
     schema,
     stored,
     change,
-    renamesCopy: isRenamedCopy(kinds),
-    replacesItem: has("replace") || (has("add") && has("remove", "transfer")),
+    isAmbiguous: isRenamedCopy(kinds) || addsCopy(kinds) || has("replace") || (has("add") && has("remove", "transfer")),
+    isStatedLimit: !strips && addsCopy(kinds),
     isRight: (written) => isDeepStrictEqual(canonical(written), canonical(expected)),
   };
 }
@@ -125,7 +125,7 @@ function isRenamedCopy(kinds: ReadonlySet<string>): boolean {
 }
 
 /** A copy counts as a new item in another list, or if it has both another identifier and another place. */
-function isStatedLimit(kinds: ReadonlySet<string>): boolean {
+function addsCopy(kinds: ReadonlySet<string>): boolean {
   const has = (...some: string[]): boolean => some.some((kind) => kinds.has(kind));
   return (
     (has("transfer") && has("copy", "copyAll")) ||

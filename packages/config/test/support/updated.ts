@@ -19,21 +19,25 @@ export function edited(codec: CodecName, data: string, change: Change, schema: S
   return updated(codec, data, change, schema, "edit");
 }
 
-export async function updatedBytes(
+export async function updatedBytes(...given: Parameters<typeof planned>): Promise<Buffer | undefined> {
+  const plan = await planned(...given);
+  return plan.kind === "write" ? Buffer.from(plan.written.data) : undefined;
+}
+
+export async function planned(
   codec: CodecName,
   data: string | Uint8Array,
   change: Change,
   schema?: Schema,
   op: "update" | "edit" = "update",
-): Promise<Buffer | undefined> {
+): ReturnType<typeof planUpdate> {
   const loaded = await loadCodec(codec, { op: "open", path: "/a" });
   const [typed, untyped] = [schema, undefined].map((each) => {
     const format = new ConfigFormat<unknown>(loaded, each);
     return new TypedValue(undefined as never, "/a", { format, InvalidError: ConfigInvalidError });
   }) as [TypedValue<unknown, ConfigInvalidError>, TypedValue<unknown, ConfigInvalidError>];
   const node = { data: Buffer.from(data), stat: { version: 3 } as never };
-  const planned = await (op === "edit"
+  return op === "edit"
     ? planEdit(typed, untyped, loaded.syntax, node, change)
-    : planUpdate(typed, loaded.syntax, node, change));
-  return planned.kind === "write" ? Buffer.from(planned.written.data) : undefined;
+    : planUpdate(typed, loaded.syntax, node, change);
 }

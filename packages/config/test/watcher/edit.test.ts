@@ -1,5 +1,6 @@
+import { once } from "node:events";
 import type { Client } from "@quorate/core";
-import { beforeEach, expect, expectTypeOf, test } from "vitest";
+import { beforeEach, expect, expectTypeOf, test, vi } from "vitest";
 import * as z from "zod";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { ConfigWatcher } from "../../src/index.ts";
@@ -63,4 +64,39 @@ test("the draft has the schema's input type, and a watcher with defaults is assi
   await config.edit((draft) => void expectTypeOf(draft).toEqualTypeOf<z.input<typeof schema>>());
   const widened: ConfigWatcher<z.output<typeof schema>> = config;
   expect(widened.value.size).toBe(4);
+});
+
+test.each(["edit", "update"] as const)("%s() runs a callback again that throws on an outdated draft", async (op) => {
+  await using config = await ConfigWatcher.open(client, "/app", { schema, default: { timeout: 5 } });
+  await config[op](async (draft: { size?: number | undefined }) => {
+    if (draft.size !== 7) {
+      await client.create("/app", '{"timeout":5,"size":7}');
+      throw new Error("unexpected size");
+    }
+    draft.size++;
+  });
+  expect(await stored()).toBe('{"timeout":5,"size":8}');
+});
+
+test.each([
+  ["current", 1],
+  ["always outdated", 2],
+])("edit() rejects with the callback's error if the draft is %s", async (state, calls) => {
+  await client.create("/app", "{}");
+  await using config = await ConfigWatcher.open(client, "/app");
+  const change = vi.fn(async () => {
+    if (state !== "current") await client.set("/app", "{}");
+    throw new Error("no such tenant");
+  });
+  await expect(config.edit(change)).rejects.toThrow("no such tenant");
+  expect(change).toHaveBeenCalledTimes(calls);
+});
+
+test("edit() rejects with the callback's error if the check of its draft gets no response", async () => {
+  await using config = await ConfigWatcher.open(client, "/app", { default: {} });
+  vi.spyOn(client, "sync").mockImplementation(async (_, options) => {
+    await once(options?.signal as AbortSignal, "abort");
+    options?.signal?.throwIfAborted();
+  });
+  await expect(config.edit(() => Promise.reject(new Error("no such tenant")))).rejects.toThrow("no such tenant");
 });

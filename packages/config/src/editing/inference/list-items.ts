@@ -4,14 +4,20 @@ import { UnknownFormError } from "../errors.ts";
 import { isRecord, member, partnersOf } from "../same.ts";
 import { groupBy, hidesData, type Source } from "./sources.ts";
 
-const nameKeys = ["id", "name"];
+export const nameKeys: readonly string[] = ["id", "name"];
 
-const replacedItem =
+/** An equal `id` or `name` outvotes two other unique values, which may be equal by chance. */
+const nameWeight = 3;
+
+/** For each item of a changed list, the old item that it continues. */
+export type Pairing = readonly (Source | undefined)[];
+
+export const replacedItem =
   "is a new object in the place of an item that has stripped keys or a redacting instance, and may or may not be meant to keep them";
 
 /**
  * Finds the old item that each item of a changed list continues: the same object, or else the one with its identifier,
- * or else the one in whose place it stands.
+ * or else the one in whose place it stands. These rules are frozen: see ../README.md.
  *
  * @returns undefined for an item that is new, or that was moved from elsewhere
  * @throws UnknownFormError if an item with another identifier would inherit or drop data that the draft does not show
@@ -21,7 +27,7 @@ export function continuedItems(
   next: readonly unknown[],
   byDraft: ReadonlyMap<unknown, Source>,
   path: Path,
-): (Source | undefined)[] {
+): Pairing {
   const free = new Set(items);
   const continued = next.map((item) => (free.has(byDraft.get(item) as Source) ? byDraft.get(item) : undefined));
   for (const old of continued) if (old !== undefined) free.delete(old);
@@ -33,20 +39,28 @@ export function continuedItems(
   const unique = uniqueKeys(items);
   const identifiers = identifiersOf(unique, next);
   const named = (item: unknown, key: string): Source | undefined => unique.get(key)?.get(member(item, key));
-  // An item may also have the unique values of another, as after renumbering. The second round uses what the first left.
-  for (const key of [...identifiers, ...identifiers]) {
+
+  for (const key of identifiers) pairByIdentifier(key);
+  // A rival that has found its own partner no longer blocks a pair.
+  for (const key of identifiers) pairByIdentifier(key);
+  for (const gap of gapsOf(items, continued, free)) pairBySimilarity(gap);
+  pairScalarsAndRejectReplacements();
+  return continued;
+
+  /** An item may also have the unique values of another, as after renumbering, so each unique key votes. */
+  function pairByIdentifier(key: string): void {
     for (const [index, item] of next.entries()) {
       const old = named(item, key);
       const votes = groupBy(unique.keys(), (each) => named(item, each));
       const weight = (of: unknown): number =>
-        (votes.get(of) ?? []).reduce((sum, each) => sum + (nameKeys.includes(each) ? 3 : 1), 0);
+        (votes.get(of) ?? []).reduce((sum, each) => sum + (nameKeys.includes(each) ? nameWeight : 1), 0);
       const isRival = (other: unknown): boolean =>
         other !== old && free.has(other as Source) && weight(other) >= weight(old);
       if (![...votes.keys()].some(isRival)) pair(index, old);
     }
   }
 
-  for (const { start, end, olds } of gapsOf(items, continued, free)) {
+  function pairBySimilarity({ start, end, olds }: Gap): void {
     const partners = partnersOf(
       olds.map(({ output }) => output),
       next.slice(start, end),
@@ -57,17 +71,19 @@ export function continuedItems(
     }
   }
 
-  const scalars = groupBy([...free].toReversed(), ({ output }) => output);
-  for (const [index, item] of next.entries()) {
-    if (continued[index] === undefined) pair(index, scalars.get(item)?.pop());
-    const old = continued[index];
-    const namesakes = identifiers.map((key) => named(item, key));
-    if (!isRecord(item) || identifiers.length === 0 || byDraft.has(item) || (old && namesakes.includes(old))) continue;
-    const rivals = [old, ...namesakes.filter((namesake) => free.has(namesake as Source))];
-    if (rivals.some((rival) => rival !== undefined && hidesData(rival, item)))
-      throw new UnknownFormError(replacedItem, [...path, index]);
+  function pairScalarsAndRejectReplacements(): void {
+    const scalars = groupBy([...free].toReversed(), ({ output }) => output);
+    for (const [index, item] of next.entries()) {
+      if (continued[index] === undefined) pair(index, scalars.get(item)?.pop());
+      const old = continued[index];
+      const namesakes = identifiers.map((key) => named(item, key));
+      if (!isRecord(item) || identifiers.length === 0 || byDraft.has(item) || (old && namesakes.includes(old)))
+        continue;
+      const rivals = [old, ...namesakes.filter((namesake) => free.has(namesake as Source))];
+      if (rivals.some((rival) => rival !== undefined && hidesData(rival, item)))
+        throw new UnknownFormError(replacedItem, [...path, index]);
+    }
   }
-  return continued;
 }
 
 /** The keys at which every item has another scalar, with the items by that scalar. */
@@ -91,12 +107,10 @@ function identifiersOf(unique: ReturnType<typeof uniqueKeys>, next: readonly unk
   return [...nameKeys.filter((key) => unique.has(key)), ...guessed.map(([key]) => key)];
 }
 
+type Gap = { readonly start: number; readonly end: number; readonly olds: readonly Source[] };
+
 /** Each run of items that continue no old item yet, with the free old items that were next to the same neighbours. */
-function* gapsOf(
-  items: readonly Source[],
-  continued: readonly (Source | undefined)[],
-  free: ReadonlySet<Source>,
-): Generator<{ readonly start: number; readonly end: number; readonly olds: readonly Source[] }> {
+function* gapsOf(items: readonly Source[], continued: Pairing, free: ReadonlySet<Source>): Generator<Gap> {
   const positions = new Map<Source | undefined, number>(items.map((item, position) => [item, position]));
   const freeFrom = (from: number, step: number): Source[] => {
     const run: Source[] = [];

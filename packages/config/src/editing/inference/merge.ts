@@ -10,24 +10,15 @@ import { isReference, treeOf } from "../../values.ts";
 import type { Path } from "../editor.ts";
 import { EditError, UnknownFormError } from "../errors.ts";
 import { isRecord, isSame, type Members, member } from "../same.ts";
-import type { Syntax } from "../syntax.ts";
-import { continuedItems } from "./list-items.ts";
-import { noSource, type Source } from "./sources.ts";
+import { checkGuesses } from "./guesses.ts";
+import { continuedItems, type Pairing } from "./list-items.ts";
+import { noSource, type Source, type Update } from "./sources.ts";
 
 const ambiguousInstance =
   "looks like the instance that it replaces, but would change the stored text; assign its stored form, such as a string";
 
 /** Each key costs one validation of the whole document. */
 const maxKeysToRestore = 100;
-
-/** The draft of an `update()`, before and after its callback. */
-export interface Update {
-  readonly syntax: Syntax;
-  readonly root: Source;
-  /** The source of each object that the callback received. */
-  readonly byDraft: ReadonlyMap<unknown, Source>;
-  readonly next: unknown;
-}
 
 /**
  * Applies the callback's changes to the stored value. If the schema then rejects or ignores a change, as it does under
@@ -38,7 +29,7 @@ export interface Update {
 export async function mergedDocument(
   format: Format<unknown>,
   update: Update,
-): Promise<{ readonly kind: "value"; readonly value: unknown } | Invalid> {
+): Promise<{ readonly kind: "value"; readonly value: unknown; readonly isGuess: boolean } | Invalid> {
   const exact = new Merge(update, new Set());
   const first = await check(format, exact);
   const keys = exact.rewritableKeys;
@@ -57,7 +48,32 @@ export async function mergedDocument(
   if (best.result.kind === "invalid") return best.result;
   const failed = best.unmet.find(({ kind }) => kind === "required" || (kind === "added" && whole.cost === Infinity));
   if (failed !== undefined) throw new UnknownFormError("would not have this value after the schema", failed.path);
-  return { kind: "value", value: best.document };
+  if (best !== first && best.result.kind === "value")
+    await assertNoDefaultRestored(format, first.unmet, best.document, best.result.value);
+  return { kind: "value", value: best.document, isGuess: checkGuesses(update, exact.pairings) };
+}
+
+/**
+ * Removing a key that the schema renames changes the output even if the schema never reads the new key: to a default.
+ * The output is then the same without the new key.
+ *
+ * @param ignored the changes that had no effect while the old keys were stored
+ */
+async function assertNoDefaultRestored(
+  format: Format<unknown>,
+  ignored: readonly Expectation[],
+  document: unknown,
+  output: unknown,
+): Promise<void> {
+  const isOutput = (value: unknown, path: Path): boolean => isSame(valueAt(output, path), value, "visible");
+  const missed = ignored.filter(({ assigned, path }) => assigned !== undefined && !isOutput(assigned, path));
+  if (missed.length === 0) return;
+  const probe = treeOf(document, (leaf) => leaf);
+  for (const { path } of missed)
+    Reflect.deleteProperty(Object(valueAt(probe, path.slice(0, -1))) as object, path.at(-1) ?? "");
+  const result = await format.validate(probe);
+  const restored = missed.find(({ path }) => result.kind === "value" && isOutput(valueAt(result.value, path), path));
+  if (restored !== undefined) throw new UnknownFormError("would have its default after the schema", restored.path);
 }
 
 interface Checked {
@@ -94,6 +110,8 @@ interface Expectation {
    * - `added`: the same for a key that the schema had added, but only if the schema accepts that key as an input.
    */
   readonly kind: "required" | "preferred" | "added";
+  /** The callback's value for a key that the schema had added. */
+  readonly assigned?: unknown;
 }
 
 /** The longest list in which an expected value is searched, because each search reads the whole list. */
@@ -102,6 +120,7 @@ const maxSearchedItems = 1_000;
 class Merge {
   readonly document: unknown;
   readonly expectations: Expectation[] = [];
+  readonly pairings = new Map<unknown, Pairing>();
   /** The untouched keys of changed objects that the schema strips or adds, or converts in a moved object. */
   readonly rewritableKeys = new Set<string>();
   readonly #update: Update;
@@ -164,6 +183,7 @@ class Merge {
     if (Array.isArray(output) && Array.isArray(stored) && stored.some((item, i) => isRecord(item) && !shown.has(i)))
       throw new UnknownFormError("has stored objects that cannot be found in the schema's output", path);
     const continued = continuedItems(items, next, this.#update.byDraft, path);
+    this.pairings.set(next, continued);
     const merged = continued.map((old, position) => {
       const [here, item] = [old ?? noSource, next[position]];
       // If the assumption is wrong, a change reaches another stored item, which then reads back differently.
@@ -198,7 +218,9 @@ class Merge {
   #expectChanged({ stored, output: before }: Source, after: unknown, path: Path): void {
     if (before === undefined || isSame(before, after, "visible")) return;
     const isMet = (output: unknown): boolean => !isSame(valueAt(output, path), before, "visible");
-    this.expectations.push({ path, isMet, kind: stored === undefined ? "added" : "preferred" });
+    this.expectations.push(
+      stored === undefined ? { path, isMet, kind: "added", assigned: after } : { path, isMet, kind: "preferred" },
+    );
   }
 
   #expectKept({ output: value }: Source, path: Path, kind: Expectation["kind"]): void {
@@ -217,11 +239,7 @@ function valueAt(value: unknown, path: Path): unknown {
 }
 
 /** Undoes the schema's sorting of the old items, unless the callback has reordered them. */
-function inStoredOrder(
-  merged: unknown[],
-  continued: readonly (Source | undefined)[],
-  items: readonly Source[],
-): unknown[] {
+function inStoredOrder(merged: unknown[], continued: Pairing, items: readonly Source[]): unknown[] {
   const slots = [...continued.keys()].filter((slot) => continued[slot]?.index !== undefined);
   const kept = new Set(slots.map((slot) => continued[slot]));
   const isReordered = items.filter((item) => kept.has(item)).some((item, i) => item !== continued[slots[i] as number]);

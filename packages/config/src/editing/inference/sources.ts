@@ -7,6 +7,7 @@
 import { types } from "node:util";
 import { isReference } from "../../values.ts";
 import { isRecord, isSame, member } from "../same.ts";
+import type { Syntax } from "../syntax.ts";
 
 /** A part of a schema's output. */
 export interface Source {
@@ -19,6 +20,15 @@ export interface Source {
   readonly index?: number | undefined;
   /** For a list item: true if only its position links it to the stored item, although the schema may sort the list. */
   readonly isAssumed?: boolean | undefined;
+}
+
+/** The draft of an `update()`, before and after its callback. */
+export interface Update {
+  readonly syntax: Syntax;
+  readonly root: Source;
+  /** The source of each object that the callback received. */
+  readonly byDraft: ReadonlyMap<unknown, Source>;
+  readonly next: unknown;
 }
 
 export const noSource: Source = { stored: undefined, output: undefined, parts: new Map() };
