@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { ConfigInvalidError } from "../../src/errors.ts";
 import { randomUpdate } from "../support/random-updates.ts";
 import { edited, planned } from "../support/updated.ts";
 
@@ -24,11 +25,11 @@ test("update() stores that result, rejects, warns, or is within a stated limit",
         if (isRight(JSON.parse(Buffer.from(plan.written.data).toString()))) return "right";
         return plan.isGuess === true ? "warns" : "wrong";
       },
-      (error: unknown) => (String(error).includes("edit()") ? "rejects" : String(error)),
+      (error: unknown) => (error instanceof ConfigInvalidError ? "rejects" : String(error)),
     );
     if (outcome === "rejects") rejected++;
     const allowed = ["right", ...(isAmbiguous ? ["rejects", "warns"] : []), ...(isStatedLimit ? ["wrong"] : [])];
-    expect.soft(allowed, `seed ${seed}`).toContain(outcome);
+    expect(allowed, `seed ${seed}`).toContain(outcome);
   }
   expect(rejected).toBeLessThan(seeds.length / 4);
 });
