@@ -252,7 +252,8 @@ function linesOf(editing: Editing, parent: Span, { key, value, sibling, copiesSt
 function replaceChild({ text, syntax }: Editing, { start, end, span }: Child, lines: string): Splice {
   const comment = syntax.hasComments ? commentAfter(text, end) : "";
   const [first = "", ...others] = lines.split("\n");
-  const beforeValue = /(?:^-|:)(?: +[&!]\S*)*(\s+#.*)/s.exec(text.slice(start, span.start))?.[1] ?? "";
+  const afterQuotedKey = text.slice(start, span.start).replace(/^(?:"(?:[^"\\]|\\.)*"|(?:'[^']*')+)/, "");
+  const beforeValue = /(?:^-|:)(?: +[&!]\S*)*(\s+#.*)/s.exec(afterQuotedKey)?.[1] ?? "";
   const remark = beforeValue.trimEnd() + (span.kind === "scalar" || span.layout === "flow" ? comment.trimEnd() : "");
   return { start, end: end + comment.length, text: [first + remark, ...others].join("\n") };
 }
@@ -330,6 +331,8 @@ function entryAfter(editing: Editing, { end }: Span, previous: Child, gap: strin
     return [{ start: previous.end, end: previous.end, text: `,${gap}${entry}` }];
   const at = from + comment.length;
   if (comma !== undefined) return [{ start: at, end: at, text: `${gap}${entry},` }];
+  // An earlier new entry has added the comma after `previous`.
+  if (editing.splices.at(-1)?.start === at) return [{ start: at, end: at, text: `,${gap}${entry}` }];
   return [
     { start: previous.end, end: previous.end, text: "," },
     { start: at, end: at, text: gap + entry },

@@ -18,15 +18,8 @@ export function withMoves(before: readonly unknown[], after: readonly unknown[],
     byValue.get(key)?.push(from);
   }
   const unchanged = unmoved.map((from, i) => from ?? take(byValue.get(fingerprint(after[i]))?.pop()));
-  if (isSame(unchanged, unmoved)) return partners;
-  // A changed item takes the text with its first entry, usually a name, if only one of the remaining items has it.
-  const byName = new Map<string, number | undefined>();
-  for (const from of free) byName.set(nameOf(before[from]), byName.has(nameOf(before[from])) ? undefined : from);
-  const named = unchanged.map((from, i) => from ?? take(byName.get(nameOf(after[i]))));
-  return named.map((from, i) => from ?? take(partners[i])).map((from, i) => from ?? take(i));
+  return isSame(unchanged, unmoved) ? partners : unchanged.map((from, i) => from ?? take(partners[i]));
 }
-
-const nameOf = (item: unknown): string => fingerprint(isRecord(item) ? Object.entries(item)[0] : item);
 
 /** Equal values have the same fingerprint, so that a long list needs no pairwise comparison. */
 function fingerprint(value: unknown): string {
@@ -41,7 +34,7 @@ export function withComments(text: string, list: Span): Child[] {
   // The blank lines after a `|+` string are part of its value.
   const blank = /[|>]\d?\+\d?\s/.test(text.slice(list.start, list.end)) ? "| *\\r?\\n" : "";
   const below = new RegExp(`(?:(?: *\\r?\\n)*${margin} +#.*\\r?\\n${blank})*`, "y");
-  return list.children.map(({ start, end, span }) => {
+  const items = list.children.map(({ start, end, span }) => {
     let first = start;
     while (first > margin.length && beginsLine(text, first)) {
       const above = lineBegin(text, first - margin.length - 1);
@@ -52,4 +45,8 @@ export function withComments(text: string, list: Span): Child[] {
     below.test(text);
     return { start: first, end: below.lastIndex - 1, span };
   });
+  const [first, ...others] = items;
+  // A comment at the top of the file is its header, unless other items have such comments too.
+  const hasHeader = first?.start === 0 && others.every(({ start }) => text[start] !== "#");
+  return hasHeader ? [{ ...first, start: list.start }, ...others] : items;
 }

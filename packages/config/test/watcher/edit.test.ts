@@ -94,9 +94,21 @@ test.each([
 
 test("edit() rejects with the callback's error if the check of its draft gets no response", async () => {
   await using config = await ConfigWatcher.open(client, "/app", { default: {} });
-  vi.spyOn(client, "sync").mockImplementation(async (_, options) => {
+  const sync = vi.spyOn(client, "sync").mockImplementation(async (_, options) => {
     await once(options?.signal as AbortSignal, "abort");
     options?.signal?.throwIfAborted();
   });
-  await expect(config.edit(() => Promise.reject(new Error("no such tenant")))).rejects.toThrow("no such tenant");
+  const fail = () => Promise.reject(new Error("no such tenant"));
+  await expect(config.edit(fail)).rejects.toThrow("no such tenant");
+
+  const controller = new AbortController();
+  const get = vi.spyOn(client, "get");
+  const errors: Promise<unknown>[] = [];
+  for (const checks of [2, 3, 4]) {
+    errors.push(config.edit(fail, { signal: controller.signal }).catch(String));
+    await eventually(() => sync.mock.calls.length === checks);
+  }
+  controller.abort();
+  expect(new Set(await Promise.all(errors))).toEqual(new Set(["Error: no such tenant"]));
+  expect(get).not.toHaveBeenCalled();
 });

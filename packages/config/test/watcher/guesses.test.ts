@@ -99,3 +99,14 @@ test("update() stores a renamed key that the schema reads and limits", async () 
     .transform(({ size, pool }) => ({ pool: Math.min(size ?? pool, 8) }));
   expect(JSON.parse((await updated("json", '{"size":6}', resized, both)) ?? "")).toEqual({ pool: 9 });
 });
+
+test.each([
+  ["id", "name", 1],
+  ["priority", "host", 0],
+])("update() accepts copies with a new %s that keep their %s", async (number, name, removed) => {
+  const items = [1, 2, 3].map((n) => ({ [number]: n, [name]: `n${n}`, token: `of-${n}` }));
+  const list = z.array(z.object({ [number]: z.number(), [name]: z.string() }));
+  const renumber: Change = (d) =>
+    d.slice(removed).map((item: object, i: number) => ({ ...item, [number]: i + 2 - removed }));
+  expect(JSON.parse((await updated("json", JSON.stringify(items), renumber, list)) ?? "")).toEqual(renumber(items));
+});

@@ -7,7 +7,7 @@ import { isReference } from "../../values.ts";
 import type { Path } from "../editor.ts";
 import { UnknownFormError } from "../errors.ts";
 import { isRecord, member } from "../same.ts";
-import { nameKeys, type Pairing, replacedItem } from "./list-items.ts";
+import { identifiersOf, nameKeys, type Pairing, replacedItem, uniqueKeys } from "./list-items.ts";
 import { groupBy, hidesData, noSource, type Source, type Update } from "./sources.ts";
 
 const sharedObject = "is in two places, and it or the object that it replaces has stripped keys";
@@ -64,7 +64,8 @@ function namesakesIn(olds: readonly Source[]): (item: unknown) => Source | undef
 
 /**
  * For each copy, the old item that contradicts its pairing: another one with the copy's label, or else its partner if
- * that had both another label and another position. The label is `id`, `name`, or the first one or two scalars.
+ * that had both another label and another position. The label is `id`, `name`, or the first one or two scalars. Nothing
+ * contradicts a copy that keeps its `name`, or both its position and its identifier: its label is then a changed value.
  */
 function rivalsOf(
   olds: readonly Source[],
@@ -78,7 +79,14 @@ function rivalsOf(
     .map((by) => (item: unknown) => by.map((key) => scalarText(member(item, key))).join("\0"))
     .find((label) => new Set(olds.map(({ output }) => label(output))).size === olds.length);
   if (labelOf === undefined || olds.length < 2) return [];
-  const agrees = (i: number): boolean => byDraft.has(list[i]) || labelOf(pairing[i]?.output) === labelOf(list[i]);
+  const identifiers = identifiersOf(uniqueKeys(olds), list);
+  const keeps = (i: number, key: string): boolean =>
+    member(pairing[i]?.output, key) === member(list[i], key) &&
+    (key === "name" || (list.length === olds.length && pairing[i] === olds[i]));
+  const agrees = (i: number): boolean =>
+    byDraft.has(list[i]) ||
+    identifiers.some((key) => keeps(i, key)) ||
+    labelOf(pairing[i]?.output) === labelOf(list[i]);
   const confirmed = new Set(pairing.filter((_, i) => agrees(i)));
   const others = new Map(olds.filter((old) => !confirmed.has(old)).map((old) => [labelOf(old.output), old]));
   return pairing.map((old, i) =>

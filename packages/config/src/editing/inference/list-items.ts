@@ -87,7 +87,7 @@ export function continuedItems(
 }
 
 /** The keys at which every item has another scalar, with the items by that scalar. */
-function uniqueKeys(items: readonly Source[]): Map<string, Map<unknown, Source>> {
+export function uniqueKeys(items: readonly Source[]): Map<string, Map<unknown, Source>> {
   const first = items[0]?.output;
   const unique = new Map<string, Map<unknown, Source>>();
   for (const key of Object.keys(isRecord(first) ? first : {})) {
@@ -99,7 +99,7 @@ function uniqueKeys(items: readonly Source[]): Map<string, Map<unknown, Source>>
 }
 
 /** `id` and `name`. Without `id`, also the first key whose strings differ in all items, before and after the change. */
-function identifiersOf(unique: ReturnType<typeof uniqueKeys>, next: readonly unknown[]): string[] {
+export function identifiersOf(unique: ReturnType<typeof uniqueKeys>, next: readonly unknown[]): string[] {
   const isIdentifier = ([key, byName]: [string, Map<unknown, Source>]): boolean =>
     [...byName.keys()].every((name) => typeof name === "string") &&
     new Set(next.map((item) => member(item, key) ?? item)).size === next.length;
