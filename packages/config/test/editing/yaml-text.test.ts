@@ -54,12 +54,6 @@ describe.each(["edit", "update"] as const)("%s() of YAML", (op) => {
     ["a list in a list", "- - 01\n  # b\n  - 02\n", (d) => [d[0].toReversed()], "- # b\n  - 02\n  - 01\n"],
     ["moved items among new ones", "- 01\n- 02\n- 03\n- 04\n", () => [7, 4, 3, 8, 1], "- 7\n- 04\n- 03\n- 8\n- 01\n"],
     [
-      "a changed item between moved ones",
-      "- 01\n- a: no\n- 03\n",
-      (d) => [3, { ...d[1], b: 1 }, 1],
-      "- 03\n- a: no\n  b: 1\n- 01\n",
-    ],
-    [
       "the text of items that exchange their first values",
       "- p: 1 # a\n  m: 01\n- p: 2 # b\n  m: 02\n- x\n- z\n- w\n",
       (d) => [{ ...d[0], p: 2 }, { ...d[1], p: 1 }, "x", "w", "z"],

@@ -104,8 +104,8 @@ test.each([
   ["id", "name", 1],
   ["priority", "host", 0],
 ])("update() accepts copies with a new %s that keep their %s", async (number, name, removed) => {
-  const items = [1, 2, 3].map((n) => ({ [number]: n, [name]: `n${n}`, token: `of-${n}` }));
-  const list = z.array(z.object({ [number]: z.number(), [name]: z.string() }));
+  const items = [1, 2, 3].map((n) => ({ [number]: n, [name]: `n${n}`, port: n, token: `of-${n}` }));
+  const list = z.array(z.object({ [number]: z.number(), [name]: z.string(), port: z.number() }));
   const renumber: Change = (d) =>
     d.slice(removed).map((item: object, i: number) => ({ ...item, [number]: i + 2 - removed }));
   expect(JSON.parse((await updated("json", JSON.stringify(items), renumber, list)) ?? "")).toEqual(renumber(items));

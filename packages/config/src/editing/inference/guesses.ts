@@ -64,8 +64,8 @@ function namesakesIn(olds: readonly Source[]): (item: unknown) => Source | undef
 
 /**
  * For each copy, the old item that contradicts its pairing: another one with the copy's label, or else its partner if
- * that had both another label and another position. The label is `id`, `name`, or the first one or two scalars. Nothing
- * contradicts a copy that keeps its `name`, or both its position and its identifier: its label is then a changed value.
+ * that had both another label and another position. The label is `id`, `name`, or the first one or two scalars. It is
+ * only a changed value if all items keep their `name`, or both their position and their identifier.
  */
 function rivalsOf(
   olds: readonly Source[],
@@ -79,14 +79,11 @@ function rivalsOf(
     .map((by) => (item: unknown) => by.map((key) => scalarText(member(item, key))).join("\0"))
     .find((label) => new Set(olds.map(({ output }) => label(output))).size === olds.length);
   if (labelOf === undefined || olds.length < 2) return [];
-  const identifiers = identifiersOf(uniqueKeys(olds), list);
-  const keeps = (i: number, key: string): boolean =>
-    member(pairing[i]?.output, key) === member(list[i], key) &&
-    (key === "name" || (list.length === olds.length && pairing[i] === olds[i]));
-  const agrees = (i: number): boolean =>
-    byDraft.has(list[i]) ||
-    identifiers.some((key) => keeps(i, key)) ||
-    labelOf(pairing[i]?.output) === labelOf(list[i]);
+  const isUnmoved = list.length === olds.length && pairing.every((old, i) => old === olds[i]);
+  const isKept = (key: string): boolean =>
+    list.every((item, i) => member(pairing[i]?.output, key) === member(item, key));
+  if (identifiersOf(uniqueKeys(olds), list).some((key) => (isUnmoved || key === "name") && isKept(key))) return [];
+  const agrees = (i: number): boolean => byDraft.has(list[i]) || labelOf(pairing[i]?.output) === labelOf(list[i]);
   const confirmed = new Set(pairing.filter((_, i) => agrees(i)));
   const others = new Map(olds.filter((old) => !confirmed.has(old)).map((old) => [labelOf(old.output), old]));
   return pairing.map((old, i) =>
