@@ -1,5 +1,6 @@
 import { createServer, type Server } from "node:net";
 import { ZooKeeperEnsemble } from "@quorate/testing";
+import { getContainerRuntimeClient } from "testcontainers";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi } from "vitest";
 import { provider } from "../support/ensembles.ts";
 import { providersHere } from "../support/providers.ts";
@@ -55,11 +56,15 @@ describe.skipIf(provider === "process")("when Docker is reachable but cannot pul
   test("start() times out on an unresponsive registry before Docker does", async () => {
     await using registry = await silentServer();
     const { port } = registry.server.address() as { readonly port: number };
-    const starting = ZooKeeperEnsemble.start({
-      nodes: 1,
-      image: `127.0.0.1:${port}/zookeeper:1`,
-      provider: "docker",
-    });
+    // A remote daemon cannot reach this machine's loopback, so the registry query goes directly to the silent server.
+    const { modem } = (await getContainerRuntimeClient()).container.dockerode;
+    const target = { protocol: "http", host: "127.0.0.1", port, socketPath: undefined };
+    const redirected: typeof modem = Object.assign(Object.create(modem), target);
+    const [dialDaemon, dialRegistry] = [modem.dial.bind(modem), modem.dial.bind(redirected)];
+    vi.spyOn(modem, "dial").mockImplementation((request, callback) =>
+      (request.path.startsWith("/distribution/") ? dialRegistry : dialDaemon)(request, callback),
+    );
+    const starting = ZooKeeperEnsemble.start({ nodes: 1, image, provider: "docker" });
     await expect(starting).rejects.toThrow("the registry did not respond within 10 s");
   });
 });
