@@ -22,7 +22,9 @@ async function startMember(options: { readonly image: string; readonly firstPort
   await cluster.ready();
   const { dockerode } = (await getContainerRuntimeClient()).container;
   const [container] = await dockerode.listContainers({ filters: { label: [`org.quorate.test=${directory}`] } });
-  return (await dockerode.getContainer(container?.Id ?? "").inspect()).Config;
+  const { Config, HostConfig } = await dockerode.getContainer(container?.Id ?? "").inspect();
+  expect(HostConfig.DnsOptions).toEqual(["timeout:1", "attempts:1"]);
+  return Config;
 }
 
 describe.skipIf(provider === "process")("LocalCluster in Docker", () => {

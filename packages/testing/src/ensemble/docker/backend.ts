@@ -6,7 +6,7 @@ import { extraFiles, jvmOptions, type MemberLayout, ownHost, type PeerAddress, z
 import { defaultSecurePort, type EnsemblePlan, type MemberPlan } from "../options.ts";
 import { Watchdog } from "../watchdog.ts";
 import { DockerMember, logsOf } from "./member.ts";
-import { DockerNetworks, PublishedContainer, publishedAt } from "./networks.ts";
+import { DockerNetworks, MemberContainer, publishedAt, tcpSysctls } from "./networks.ts";
 
 /** The directories and ports in both Docker Hub's image and the locally built one. */
 export const dockerLayout: MemberLayout = {
@@ -49,9 +49,8 @@ export async function startDockerBackend(plan: EnsemblePlan): Promise<Backend> {
   try {
     const networks = await DockerNetworks.create(client, ensembleId, labels);
     const address = await publishedAt(client);
-    const ids = await Promise.allSettled(
-      plan.members.map((member) => startContainer(plan, member, { network: networks.main, address, labels })),
-    );
+    const settings = { network: networks.main, address, labels };
+    const ids = await Promise.allSettled(plan.members.map((member) => startContainer(plan, member, settings)));
     const containers = new Map<number, string>();
     for (const [index, result] of ids.entries()) {
       if (result.status === "rejected") throw result.reason;
@@ -164,6 +163,7 @@ async function startContainer(
   plan: EnsemblePlan,
   member: MemberPlan,
   { network, address, labels }: ContainerSettings,
+  sysctls = tcpSysctls(plan.syncLimit * plan.tickTimeMs),
 ): Promise<string> {
   const peers = plan.members.map(({ id, role }): PeerAddress => {
     const host = id === member.id ? ownHost(plan, hostOf(id)) : hostOf(id);
@@ -181,7 +181,7 @@ async function startContainer(
     `-Djava.security.properties=${dockerLayout.confDir}/${lookupSettings.fileName}`,
     ...jvmOptions(plan, dockerLayout),
   ];
-  const container = new PublishedContainer(plan.image, address)
+  const container = new MemberContainer(plan.image, address, sysctls)
     .withLabels({ ...labels, [memberLabel]: String(member.id) })
     .withNetworkMode(network)
     .withNetworkAliases(hostOf(member.id))
@@ -193,7 +193,13 @@ async function startContainer(
       SERVER_JVMFLAGS: options.join(" "),
     })
     .withWaitStrategy(noWait);
-  return (await container.start()).getId();
+  try {
+    return (await container.start()).getId();
+  } catch (error) {
+    if (Object.keys(sysctls).length === 0 || !/sysctl|tcp_retries2/i.test(String(error))) throw error;
+    // Only partitions need the setting. `dispose()` also removes the container that did not start.
+    return startContainer(plan, member, { network, address, labels }, {});
+  }
 }
 
 export async function removeLabelled(client: ContainerRuntimeClient, label: string): Promise<void> {

@@ -55,7 +55,9 @@ export class DockerNetworks {
       await this.#createNetwork(this.#island);
       this.#hasIsland = true;
     }
-    for (const [container, alias] of containers) {
+    // Members return first, so that Docker usually gives them their former addresses, and their connections resume.
+    const ordered = [...containers].sort(([a], [b]) => Number(isolated.has(a)) - Number(isolated.has(b)));
+    for (const [container, alias] of ordered) {
       const belongs = isolated.has(container);
       if (belongs === this.#islanders.has(container)) continue;
       const [from, to] = belongs ? [this.main, this.#island] : [this.#island, this.main];
@@ -82,13 +84,26 @@ export async function publishedAt({ info }: ContainerRuntimeClient): Promise<str
   return (await isOwnAddress(info.containerRuntime.host)) ? loopback : undefined;
 }
 
-/** Publishes ports on one address. Testcontainers always publishes on all addresses and has no option for this. */
-export class PublishedContainer extends GenericContainer {
+/** Docker passes the name of an absent member to the host's DNS server, and an election waits for the response. */
+export const dnsOptions: string[] = ["timeout:1", "attempts:1"];
+
+/**
+ * Kernel settings that end an unacknowledged connection after 13 s, or after the sync limit if that is longer. Election
+ * connections have no timeout, so one to a member's former address would block elections for 15 minutes.
+ */
+export function tcpSysctls(syncLimitMs: number): Record<string, string> {
+  // Linux waits 200 ms, and twice as long after each retransmission.
+  return { "net.ipv4.tcp_retries2": String(Math.max(5, Math.floor(Math.log2(syncLimitMs / 200 + 1)))) };
+}
+
+/** Adds the settings for which Testcontainers has no option, such as publishing ports on only one address. */
+export class MemberContainer extends GenericContainer {
   readonly #address: string | undefined;
 
-  constructor(image: string, address: string | undefined) {
+  constructor(image: string, address: string | undefined, sysctls: Readonly<Record<string, string>>) {
     super(image);
     this.#address = address;
+    this.hostConfig = { ...this.hostConfig, DnsOptions: dnsOptions, Sysctls: sysctls };
   }
 
   protected override async beforeContainerCreated(): Promise<void> {

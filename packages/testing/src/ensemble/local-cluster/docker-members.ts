@@ -15,6 +15,7 @@ import {
 } from "../docker/backend.ts";
 import { resolveImage } from "../docker/image.ts";
 import { DockerMember } from "../docker/member.ts";
+import { dnsOptions } from "../docker/networks.ts";
 import { freePortsFrom } from "../free-ports.ts";
 import { formatZooCfg, loopback, type PeerAddress } from "../member-files.ts";
 import type { MemberPlan } from "../options.ts";
@@ -123,6 +124,7 @@ function containerOf(
       ],
       PortBindings: { [port]: [{ HostIp: loopback, HostPort: String(clientPort) }] },
       NetworkMode: network,
+      DnsOptions: dnsOptions,
     },
     NetworkingConfig: { EndpointsConfig: { [network]: { Aliases: [hostOf(id)] } } },
   };
