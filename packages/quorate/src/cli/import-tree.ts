@@ -1,7 +1,6 @@
 import { type Client, NodeExistsError } from "@quorate/core";
 import { hasUnknownOutcome, joinPath, nodeName, parentPath } from "@quorate/core/internal";
 import { parseAclEntry } from "./acl-text.ts";
-import { defaultAuthor } from "./author.ts";
 import { CommandError, ExitStatus, statusOfError } from "./exit-status.ts";
 import { dataOf, type ExportedTree } from "./export-format.ts";
 import {
@@ -17,6 +16,7 @@ import {
 import { messageOf } from "./output.ts";
 import { safeLine } from "./safe-text.ts";
 import { inBatches } from "./subtree.ts";
+import { defaultAuthor } from "./user.ts";
 
 export interface ImportOptions extends PlanOptions {
   readonly dryRun?: true | undefined;

@@ -149,10 +149,19 @@ function environment(report: ServerReport): readonly string[] {
     `os.name=${platform()}`,
     `os.arch=${arch()}`,
     `os.version=${release()}`,
-    `user.name=${userInfo().username}`,
-    `user.home=${homedir()}`,
+    `user.name=${orUnknown(() => userInfo().username)}`,
+    `user.home=${orUnknown(homedir)}`,
     `user.dir=${process.cwd()}`,
   ];
+}
+
+/** The lookups throw for a user id without an entry in /etc/passwd, for which Java reports "?". */
+function orUnknown(lookUp: () => string): string {
+  try {
+    return lookUp();
+  } catch {
+    return "?";
+  }
 }
 
 /** One connection as `stat` and `cons` show it. */

@@ -4,11 +4,11 @@ import { type Client, NoNodeError } from "@quorate/core";
 import { decompress, historyPathOf, utf8 } from "@quorate/core/internal";
 import { type ConfigFormat, configFormats } from "@quorate/inspector/parts";
 import { type Command, Option } from "commander";
-import { defaultAuthor } from "../../cli/author.ts";
 import { parseCount } from "../../cli/option-values.ts";
 import type { Output } from "../../cli/output.ts";
 import { safeText } from "../../cli/safe-text.ts";
 import { requireStat } from "../../cli/stat.ts";
+import { defaultAuthor } from "../../cli/user.ts";
 
 export interface ConfigOptions {
   readonly format?: ConfigFormat;

@@ -1,5 +1,3 @@
-import { homedir } from "node:os";
-import { join } from "node:path";
 import { hex } from "@quorate/core/internal";
 import type { LocalCluster, LocalClusterMemberStatus } from "@quorate/testing";
 import { type Command, Option } from "commander";
@@ -8,6 +6,7 @@ import { loadTesting } from "../../cli/load-testing.ts";
 import { parseDuration } from "../../cli/option-values.ts";
 import type { Run } from "../../cli/run.ts";
 import { safeLine } from "../../cli/safe-text.ts";
+import { statePath } from "../../cli/user.ts";
 
 export interface DirectoryOptions {
   readonly dir: string;
@@ -15,13 +14,7 @@ export interface DirectoryOptions {
 
 /** The default directory is per user, so that `up` and `down` refer to the same ensemble from any working directory. */
 export function addDirectoryOption(command: Command): Command {
-  // The XDG Base Directory Specification treats an empty variable as unset.
-  const state = process.env["XDG_STATE_HOME"] || join(homedir(), ".local", "state");
-  return command.option(
-    "-d, --dir <directory>",
-    "directory for the ensemble's files",
-    join(state, "quorate", "ensemble"),
-  );
+  return command.option("-d, --dir <directory>", "directory for the ensemble's files", statePath("ensemble"));
 }
 
 /** @throws CommandError if the directory has no ensemble */

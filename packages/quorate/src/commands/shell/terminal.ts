@@ -1,10 +1,10 @@
 import { appendFileSync, chmodSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
-import { homedir } from "node:os";
-import { dirname, join } from "node:path";
+import { dirname } from "node:path";
 import { clearScreenDown, createInterface, cursorTo } from "node:readline";
 import { messageOf } from "../../cli/output.ts";
 import type { Run } from "../../cli/run.ts";
 import { safeLine } from "../../cli/safe-text.ts";
+import { statePath } from "../../cli/user.ts";
 import { type Interpreter, sessionLost } from "./interpreter.ts";
 
 export interface TerminalOptions {
@@ -112,9 +112,7 @@ export function isSafeToSave(line: string): boolean {
 
 /** The file is per user. */
 function historyFile(): string {
-  // The XDG Base Directory Specification treats an empty variable as unset.
-  const state = process.env["XDG_STATE_HOME"] || join(homedir(), ".local", "state");
-  return join(state, "quorate", "shell-history");
+  return statePath("shell-history");
 }
 
 /**
