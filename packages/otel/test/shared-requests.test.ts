@@ -4,7 +4,7 @@ import { Mutex } from "@quorate/lock";
 import { ServiceRegistry } from "@quorate/registry";
 import { AtomicCounter, Barrier, IdGenerator, Queue } from "@quorate/sync";
 import { EmbeddedServer } from "@quorate/testing";
-import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import { eventually } from "../../../test/support/eventually.ts";
 import { Exported } from "./support/exported.ts";
 
@@ -22,6 +22,7 @@ beforeEach(async () => {
 });
 
 afterEach(async () => {
+  vi.useRealTimers();
   await client.close();
   await exported[Symbol.asyncDispose]();
   await server.close();
@@ -37,13 +38,10 @@ async function inTrace<T>(name: string, callback: () => Promise<T>): Promise<T> 
   }
 }
 
-/**
- * The requests so far. `in` is undefined outside the application's traces. It omits those of an earlier test's closed
- * client, whose queue still tries to delete its marker a moment later.
- */
+/** The requests so far. `in` is undefined outside the application's traces. */
 function requests(): { op: string; path: unknown; in: string | undefined; links: (string | undefined)[] }[] {
   return exported.spans
-    .filter(({ attributes }) => "db.operation.name" in attributes && attributes["error.type"] !== "CLOSED")
+    .filter(({ attributes }) => "db.operation.name" in attributes)
     .map((span) => ({
       op: span.name,
       path: span.attributes["quorate.znode.path"],
@@ -123,6 +121,18 @@ it("a queue's batched acks link to their callers, and its cleanup is in no trace
     { in: undefined, links: ["ack a", "ack b"] },
   ]);
   expect(requests().filter((request) => request.op === "delete" && request.in !== undefined)).toEqual([]);
+});
+
+it("a queue makes no request after its client has closed", async () => {
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+  // Only a server that starts under fake timers makes its clients follow them.
+  await using ownServer = await EmbeddedServer.start();
+  const producer = await connect(ownServer.connectString);
+  await new Queue(producer, "/queue").put("item");
+  await producer.close();
+  const before = requests().length;
+  await vi.advanceTimersByTimeAsync(1000);
+  expect(requests().slice(before)).toEqual([]);
 });
 
 it("an IdGenerator reserves blocks in advance outside its caller's trace", async () => {

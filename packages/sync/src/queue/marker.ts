@@ -158,7 +158,9 @@ export class Marker {
   /** Never rejects: `deleteOwnNode()` logs its error. */
   async remove(): Promise<void> {
     this.#state = "unusable";
-    if (this.#mayExist) await inBackground(() => deleteOwnNode(this.session, this.path)).catch(() => {});
+    // The znode ends with its session, and a delete would only be recorded as a failed request.
+    if (!this.#mayExist || this.session.signal.aborted) return;
+    await inBackground(() => deleteOwnNode(this.session, this.path)).catch(() => {});
   }
 
   /** Determines the outcome of the transaction with this tag. Returns undefined if it was not applied. */
