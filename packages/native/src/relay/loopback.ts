@@ -40,7 +40,8 @@ export class Loopback {
     this.#events = events;
     this.#server = createServer({ noDelay: true }, (socket) => this.#accept(socket));
     this.#server.once("error", (error) => this.#fail(error));
-    this.#server.listen(0, "127.0.0.1", () => {
+    // Without `exclusive`, the workers of node:cluster would share one port.
+    this.#server.listen({ port: 0, host: "127.0.0.1", exclusive: true }, () => {
       const address = this.#server.address();
       if (this.#destroyed || typeof address !== "object" || address === null) return;
       listening({ port: address.port, token: this.#token });

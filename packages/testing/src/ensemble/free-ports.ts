@@ -81,7 +81,8 @@ function listenAt(port: number, host: string): Promise<Server | undefined> {
   return new Promise((resolve) => {
     const server = createServer((socket) => socket.destroy());
     server.once("error", () => resolve(undefined));
-    server.listen(port, host, () => resolve(server));
+    // Without `exclusive`, the workers of node:cluster would share one port.
+    server.listen({ port, host, exclusive: true }, () => resolve(server));
   });
 }
 

@@ -78,7 +78,8 @@ export class FaultProxy implements AsyncDisposable {
     const server = createServer({ allowHalfOpen: true, noDelay: true });
     await new Promise<void>((resolve, reject) => {
       server.once("error", reject);
-      server.listen(options.port ?? 0, host, () => {
+      // Without `exclusive`, the workers of node:cluster would share one port.
+      server.listen({ port: options.port ?? 0, host, exclusive: true }, () => {
         server.off("error", reject);
         resolve();
       });

@@ -27,7 +27,8 @@ export class PrivateServer implements AsyncDisposable {
   /** @throws a system error if the port is unavailable. Port 0 selects any free port. */
   static async serve(page: RequestListener, port: number): Promise<PrivateServer> {
     const own = new PrivateServer(page);
-    own.#server.listen(port, host);
+    // Without `exclusive`, the workers of node:cluster would share one port.
+    own.#server.listen({ port, host, exclusive: true });
     await once(own.#server, "listening");
     return own;
   }

@@ -49,7 +49,8 @@ export class Listener {
     const listener = new Listener(server);
     await new Promise<void>((resolve, reject) => {
       server.once("error", (cause) => reject(new EmbeddedServerError(`cannot listen on ${host}:${port}`, { cause })));
-      server.listen(port, host, resolve);
+      // Without `exclusive`, the workers of node:cluster would share one port.
+      server.listen({ port, host, exclusive: true }, resolve);
     });
     return listener;
   }
