@@ -1,6 +1,8 @@
 import { type Client, connect } from "@quorate/core";
 import { Group } from "@quorate/liveness";
 import { Mutex } from "@quorate/lock";
+import { ServiceRegistry } from "@quorate/registry";
+import { Queue } from "@quorate/sync";
 import { FaultProxy } from "@quorate/testing";
 import type { Locator, Page } from "playwright-core";
 import { afterAll, beforeAll, beforeEach, describe, expect, inject, test } from "vitest";
@@ -66,6 +68,14 @@ describe.skipIf(!hasChromium)("the appearance of quorate ui in Chromium", () => 
     );
     expect(copied.sort()).toEqual([...pods].sort());
     expect(await page.evaluate(`getSelection().empty(), find("${pods[0]}")`)).toBe(true);
+  });
+
+  test("uses the singular in a tile that counts one", async () => {
+    await new Queue(client, `${path}/mail`).put("hello");
+    const registry = new ServiceRegistry(client, { basePath: `${path}/services` });
+    await using _registration = await registry.register({ name: "orders", address: "127.0.0.1", port: 80 });
+    const tile = (hasText: string): Promise<string | null> => page.locator(".tile .number", { hasText }).textContent();
+    expect([await tile("1 item"), await tile("1 instance")]).toEqual(["1 item queued", "1 instance"]);
   });
 
   test("names the zone of each time in each view", async () => {

@@ -16,6 +16,10 @@ export function shortDuration(ms: number): string {
   return ms < 1_000 ? `${Math.round(ms)} ms` : ms < 10_000 ? `${(ms / 1_000).toFixed(1)} s` : duration(ms);
 }
 
+export function formatLatency(ms: number): string {
+  return `${Number(ms.toFixed(1))} ms`;
+}
+
 const day = new Intl.DateTimeFormat("en-GB", { day: "numeric", month: "short" });
 const time = new Intl.DateTimeFormat("en-GB", {
   hour: "2-digit",

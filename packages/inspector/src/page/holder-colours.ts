@@ -11,7 +11,7 @@ export class HolderColours {
   update(history: Iterable<HoldRecord>, nowMs: number): void {
     const lastHeldMs = new Map<string, number>();
     for (const { party, toMs = nowMs } of history)
-      lastHeldMs.set(party.id, Math.max(toMs, lastHeldMs.get(party.id) ?? 0));
+      lastHeldMs.set(holderOf(party.id), Math.max(toMs, lastHeldMs.get(holderOf(party.id)) ?? 0));
     // The lowest sum is the slot with the fewest holders, and among those the one that was used longest ago.
     const usage = Array.from({ length: 2 * colours }, () => 0);
     const use = (id: string, slot: number): void => {
@@ -31,9 +31,14 @@ export class HolderColours {
 
   /** The CSS classes that paint a holder's bars. */
   classOf(id: string): string {
-    const slot = this.#slots.get(id) ?? 0;
+    const slot = this.#slots.get(holderOf(id)) ?? 0;
     return `holder-${slot % colours}${slot < colours ? "" : " striped"}`;
   }
+}
+
+/** One process has two default ids: `pid@host` in locks, and `host:pid` in elections and shards. */
+function holderOf(id: string): string {
+  return id.replace(/^(\d+)@(.+)$/, "$2:$1");
 }
 
 /** All slots, plain ones first. The name decides the order, so that a colour usually outlasts the inspector. */

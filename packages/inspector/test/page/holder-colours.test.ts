@@ -28,3 +28,10 @@ test("a holder keeps its colour when other holders enter and leave the history",
   const before = classesAfter(colours, history.slice(0, 12));
   expect(classesAfter(colours, history.slice(6)).slice(0, 6)).toEqual(before.slice(6));
 });
+
+test("both default ids of a process get the same colour", () => {
+  const ids = ["7@web-1", "web-1:7", "web-1:8", "7@web-2"];
+  const holds = history.slice(0, 4).map((hold) => ({ ...hold, party: { ...hold.party, id: ids[hold.id] ?? "" } }));
+  const classes = classesAfter(new HolderColours(), holds);
+  expect(classes.map((name) => classes.indexOf(name))).toEqual([0, 0, 2, 3]);
+});

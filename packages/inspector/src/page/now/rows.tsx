@@ -10,7 +10,7 @@ import type {
   ServiceItem,
 } from "../../view.ts";
 import { ChangeButton } from "../changes.tsx";
-import { counted, formatBytes } from "../format.ts";
+import { counted, formatBytes, formatLatency } from "../format.ts";
 import { Age, Fold, Name, ParticipantChip, Time } from "../parts.tsx";
 import { linkTo } from "../route.ts";
 import { holdsSince } from "../state.ts";
@@ -210,7 +210,7 @@ export function ServerRow({ item }: { readonly item: ServerItem }): JSX.Element 
   const facts = [
     version,
     connections === undefined ? undefined : counted(connections, "connection"),
-    latencyMs === undefined ? undefined : `${latencyMs} ms average latency`,
+    latencyMs === undefined ? undefined : `${formatLatency(latencyMs)} average latency`,
   ].filter((fact) => fact !== undefined);
   return (
     <>

@@ -8,7 +8,7 @@ import { problemsByKind } from "./problems.ts";
 /** The content of a tile. `detail` is shown if there are no problems. */
 interface Summary {
   readonly number: number;
-  readonly unit: string;
+  readonly unit: string | readonly [one: string, many: string];
   readonly detail: string;
 }
 
@@ -38,7 +38,7 @@ function tileOf<Kind extends ItemKind>(
         >
           <span class="muted">{title}</span>
           <span class="number">
-            {number} <small>{unit}</small>
+            {number} <small>{typeof unit === "string" ? unit : unit[number === 1 ? 0 : 1]}</small>
           </span>
           <span class="summary">
             {first === undefined
@@ -60,7 +60,7 @@ function sum<One>(items: readonly One[], count: (item: One) => number): number {
 const tiles = [
   tileOf("server", "Servers", (servers) => ({
     number: servers.length,
-    unit: servers.length === 1 ? "server" : "servers",
+    unit: ["server", "servers"],
     detail: "all healthy",
   })),
   tileOf("lock", "Locks", (locks) => ({
@@ -77,18 +77,18 @@ const tiles = [
     const drained = sum(services, ({ instances }) => instances.filter(({ enabled }) => !enabled).length);
     return {
       number: sum(services, ({ instances }) => instances.length),
-      unit: "instances",
+      unit: ["instance", "instances"],
       detail: drained === 0 ? `in ${counted(services.length, "service")}` : `${drained} drained`,
     };
   }),
   tileOf("group", "Groups", (groups) => ({
     number: sum(groups, ({ members }) => members.length),
-    unit: "members",
+    unit: ["member", "members"],
     detail: `in ${counted(groups.length, "group")}`,
   })),
   tileOf("queue", "Queues", (queues) => ({
     number: sum(queues, ({ ready, delayed }) => ready + delayed),
-    unit: "items queued",
+    unit: ["item queued", "items queued"],
     detail: `${sum(queues, ({ claimed }) => claimed.length)} claimed`,
   })),
   tileOf("schedule", "Schedules", (schedules) => {
@@ -96,7 +96,7 @@ const tiles = [
     const upcoming = next - now.value < 1_000 ? "due now" : `next in ${duration(next - now.value)}`;
     return {
       number: schedules.length,
-      unit: schedules.length === 1 ? "schedule" : "schedules",
+      unit: ["schedule", "schedules"],
       detail: Number.isFinite(next) ? upcoming : "no upcoming runs",
     };
   }),
