@@ -61,13 +61,13 @@ test("status shows the mode of each member of a real ensemble", async () => {
   });
 });
 
-test("status exits with status 1 and names unreachable servers if there is no quorum", async () => {
+test("status exits with status 1 and names unreachable servers if none responds", async () => {
   const { status, stdout, stderr } = await called(["status", ...longTimeout, "--connect-timeout", "300ms"], {
     connect: closedPort.connectString,
   });
   expect(status).toBe(1);
   expect(stdout).toContain("unreachable");
-  expect(stdout).toContain("quorum: no");
+  expect(stdout).toContain("quorum: unknown");
   expect(stderr).toContain("ECONNREFUSED");
 });
 

@@ -1,4 +1,4 @@
-import type { Client } from "@quorate/core";
+import type { Client, ConnectError } from "@quorate/core";
 import { hasUnknownOutcome } from "@quorate/core/internal";
 import type { CallOptions } from "@quorate/core/recipe";
 import { Command } from "commander";
@@ -89,8 +89,17 @@ async function checkPaths({ registeredArguments, processedArgs }: Command): Prom
   }
 }
 
-/** The first error that a new user sees when no server is running. */
-const localRefusal = /ECONNREFUSED (127\.|::1)/;
+/**
+ * Whether every server refused the connection, and one is local. A server that failed in another way may be running
+ * without a quorum, and `quorate dev` would then move its applications to an empty server.
+ */
+function isLocalRefusal(error: unknown): boolean {
+  if ((error as ConnectError | undefined)?.code !== "CONNECT") return false;
+  const causes = (error as ConnectError).attempts.map(({ cause }) => cause as { code?: string; address?: string });
+  const isLocal = causes.some(({ address = "" }) => address === "::1" || address.startsWith("127."));
+  return isLocal && causes.every(({ code }) => code === "ECONNREFUSED");
+}
+
 const noServerHint = "no server is listening there; start one with 'quorate dev', or use --connect";
 
 async function execute(options: CommonOptions, action: (run: Run) => ActionResult): Promise<number> {
@@ -103,7 +112,7 @@ async function execute(options: CommonOptions, action: (run: Run) => ActionResul
     const isUnknown = error instanceof CommandError && error.status === ExitStatus.unknown;
     if (interrupt.status === undefined || isUnknown) {
       out.failure(error);
-      if (!out.isJson && localRefusal.test(messageOf(error))) out.note(noServerHint);
+      if (!out.isJson && isLocalRefusal(error)) out.note(noServerHint);
     }
     if (interrupt.status !== undefined) return interrupt.status;
     return error instanceof CommandError ? error.status : statusOfError(error);

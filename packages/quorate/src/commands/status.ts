@@ -20,7 +20,7 @@ export function status(): Command {
       name: "status",
       summary: "Show the state of each server and of the quorum",
       details:
-        "Queries each server in --connect with the four-letter words srvr and mntr. Session and watch counts are missing if 4lw.commands.whitelist does not allow mntr. Exits with status 1 if there is no quorum.",
+        "Queries each server in --connect with the four-letter words srvr and mntr. Session and watch counts are missing if 4lw.commands.whitelist does not allow mntr. Exits with status 1 if there is no quorum or no server responds.",
       examples: [
         ["status --connect zk1:2181,zk2:2181,zk3:2181", "list every server in --connect"],
         ["status --json | jq -r '.servers[] | select(.mode == \"leader\").server'", "print the leader"],
@@ -92,7 +92,8 @@ async function print({ out }: Run, reports: readonly ServerReport[], quorum: Quo
   const leader = reports.find(({ syncedFollowers }) => syncedFollowers !== undefined);
   const extent =
     leader?.syncedFollowers === undefined ? "" : `, ${leader.syncedFollowers + 1} of ${leader.voters} voters`;
-  out.line(quorum === "yes" ? green(`quorum: yes${extent}`) : red("quorum: no"));
+  if (reports.every(({ mode }) => mode === "unreachable")) out.line(red("quorum: unknown, no server responded"));
+  else out.line(quorum === "yes" ? green(`quorum: yes${extent}`) : red("quorum: no"));
 }
 
 function formatLatency({ latencyMs }: ServerReport): string {
