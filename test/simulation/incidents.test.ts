@@ -2,6 +2,7 @@
 import { type ConnectOptions, connect, wireDriver } from "@quorate/core";
 import { LeaderLatch, type Term } from "@quorate/leader";
 import { EphemeralNode } from "@quorate/liveness";
+import { Mutex } from "@quorate/lock";
 import { ServiceRegistry } from "@quorate/registry";
 import { Shards } from "@quorate/shards";
 import { simulate } from "@quorate/testing/simulation";
@@ -153,11 +154,21 @@ it.for([
   ["a pause", /this process was paused for 30\.\d s/],
   ["an outage with a short pause", /no server confirmed the session in time/],
   ["an outage", /no server confirmed the session in time/],
-] as const)("the warning for a session that is lost in %s names that cause", ([cause, expected]) =>
+] as const)("the warning and a lease's errors name the cause if a session is lost in %s", ([cause, expected]) =>
   simulate({ seed: 1 }, async (world) => {
     const ensemble = world.ensemble({ members: 1 });
     const lines: string[] = [];
-    const process = world.process("service", () => connect(ensemble.connectString, logging(lines)));
+    const errors: string[] = [];
+    const process = world.process("service", async () => {
+      const lease = await new Mutex(await connect(ensemble.connectString, logging(lines)), "/lock").acquire();
+      lease.signal.addEventListener("abort", () => errors.push(String(lease.signal.reason)));
+      try {
+        // After a pause, this runs before the session has ended.
+        for (;;) await sleep(10).then(() => lease.assertHeld());
+      } catch (error) {
+        errors.push(String(error));
+      }
+    });
     await world.run("5s");
     if (cause === "a pause") process.pause();
     else ensemble.kill(1);
@@ -170,5 +181,6 @@ it.for([
     if (cause === "a pause") process.resume();
     await world.run("1s");
     expect(lines.find((line) => line.includes("session was lost"))).toMatch(expected);
+    expect(errors).toEqual([expect.stringMatching(expected), expect.stringMatching(expected)]);
   }),
 );

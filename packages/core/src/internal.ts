@@ -42,6 +42,7 @@ export { inBackground, onBehalfOf, recordCaller } from "./diagnostics/callers.ts
 export { routine } from "./diagnostics/default-logger.ts";
 export { guarded, guardedRandom } from "./diagnostics/logger.ts";
 export { hex, type LeasedResource, traced, type WaitTrace, waitChannel } from "./diagnostics/tracing.ts";
+export { warningLimiter } from "./diagnostics/warning-limiter.ts";
 export { isTransientAcrossSessions, isTransientError } from "./errors/classify.ts";
 export { describeError } from "./errors/describe-error.ts";
 export {

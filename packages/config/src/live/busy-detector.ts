@@ -1,5 +1,5 @@
 import type { Client } from "@quorate/core";
-import { isProtectedContenderPath, parentPath, timers } from "@quorate/core/internal";
+import { isProtectedContenderPath, parentPath, timers, warningLimiter } from "@quorate/core/internal";
 import { maxLagMs } from "./staleness.ts";
 
 /** Without `timeoutMs` or `signal`, `open()` rejects when one znode has kept changing for this long. */
@@ -23,7 +23,7 @@ export class BusyDetector {
   readonly #logger: Client["logger"];
   readonly #root: string;
   #wait: Wait | undefined;
-  #nextWarningAt = 0;
+  readonly #mayWarn = warningLimiter(warningIntervalMs);
 
   constructor(logger: Client["logger"], root: string) {
     this.#logger = logger;
@@ -52,8 +52,7 @@ export class BusyDetector {
     const example = busyPath === undefined ? "" : `, for example at ${busyPath}`;
     const reason = `the tree changes too often for a consistent read${example}`;
     // A wait logs one warning, so allow a znode the time to become busy.
-    if (since >= this.#nextWarningAt && (busyPath !== undefined || now - since >= 2 * maxLagMs)) {
-      this.#nextWarningAt = since + warningIntervalMs;
+    if ((busyPath !== undefined || now - since >= 2 * maxLagMs) && this.#mayWarn(since)) {
       this.#logger.warn(`config ${this.#root} is stale: ${reason}`);
     }
     return { reason, isOverdue: busyMs >= maxBusyMs };

@@ -185,7 +185,7 @@ export class LeaseLostError extends QuorateError {
  * Why a lease ended.
  *
  * - `session-ended`: the server expired the session, or the client was closed.
- * - `deadline-passed`: no server confirmed the session in time.
+ * - `deadline-passed`: no server confirmed the session in time, or this process was paused.
  * - `node-deleted`: another client deleted the holder's znode.
  * - `suspended`: the connection was lost, and the recipe's policy is to abort immediately.
  * - `released`: the holder released the lease.

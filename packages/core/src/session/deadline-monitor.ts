@@ -18,12 +18,8 @@ type State =
   | { readonly kind: "overdue"; readonly info: Connected; readonly check: Promise<void> };
 
 interface DeadlineHooks {
-  /**
-   * No server has confirmed the session in time. Must call `end()`.
-   *
-   * @param pausedMs for how long this process did not run, if the deadline passed during such a pause
-   */
-  passed(pausedMs: number | undefined): void;
+  /** No server has confirmed the session in time. Must call `end()`. */
+  passed(): void;
   /** A connected session was overdue, but a response has extended its deadline. Must call `startPolling()`. */
   recovered(info: Connected): void;
 }
@@ -52,6 +48,8 @@ export class DeadlineMonitor {
   #timer: ReturnType<typeof setTimeout> | undefined;
   /** When the timer was last set. */
   #polledAt = 0;
+  /** The length of the pause that ended the session. */
+  #finalPauseMs: number | undefined;
 
   constructor(session: DriverSession, marginMs: number | undefined, hooks: DeadlineHooks) {
     this.#session = session;
@@ -101,6 +99,16 @@ export class DeadlineMonitor {
     if (!("info" in this.#state) || this.#refreshTimeLeftMs(this.#state.info) > 0) return false;
     this.#finalDeadline = this.validUntil;
     return true;
+  }
+
+  /** For how long this process did not run, if the deadline has passed during such a pause. */
+  pausedMs(nowMs: number): number | undefined {
+    if (!("info" in this.#state)) return this.#finalPauseMs;
+    const sincePollMs = nowMs - this.#polledAt;
+    // A short pause is not the cause if the connection was lost before it.
+    const wasDisconnected = (this.#disconnectedAt ?? Number.POSITIVE_INFINITY) <= this.#polledAt;
+    const isPause = sincePollMs > (wasDisconnected ? this.#state.info.negotiatedTimeoutMs / 2 : minPauseMs);
+    return isPause && nowMs >= this.validUntil ? sincePollMs : undefined;
   }
 
   /** An overdue session stays overdue until its check has run. */
@@ -154,11 +162,8 @@ export class DeadlineMonitor {
     if (!("info" in this.#state)) return;
     const { kind, info } = this.#state;
     if (this.#timeLeftMs(info) <= 0) {
-      const sincePollMs = timers.performance.now() - this.#polledAt;
-      // A short pause is not the cause if the connection was lost before it.
-      const wasDisconnected = (this.#disconnectedAt ?? Number.POSITIVE_INFINITY) <= this.#polledAt;
-      const isPause = sincePollMs > (wasDisconnected ? info.negotiatedTimeoutMs / 2 : minPauseMs);
-      return this.#hooks.passed(isPause ? sincePollMs : undefined);
+      this.#finalPauseMs = this.pausedMs(timers.performance.now());
+      return this.#hooks.passed();
     }
     this.#state = { kind: "running", info };
     if (kind === "overdue" && this.#disconnectedAt === undefined) this.#hooks.recovered(info);

@@ -2,6 +2,7 @@ import type { Operation, OperationName, Reply } from "@quorate/protocol";
 import { onAbort, pause } from "../async/abort.ts";
 import { Gate, type WaitOptions } from "../async/gate.ts";
 import type { Logger } from "../diagnostics/logger.ts";
+import { warningLimiter } from "../diagnostics/warning-limiter.ts";
 import { allCapabilities, type DriverInfo, sharedCapabilities } from "../driver/capabilities.ts";
 import type { Capability } from "../driver/capability.ts";
 import type {
@@ -59,7 +60,7 @@ export class SessionCore implements Route, SessionLink {
   readonly #closeListeners = new Set<() => void>();
   readonly #isSimulated = isSimulated();
   #idleWaiter: IdleWaiter | undefined;
-  #nextBackoffWarningAt = 0;
+  readonly #mayWarnOfBackoff = warningLimiter(backoffWarningIntervalMs);
   #info: Connected | undefined;
   #ended: Error | undefined;
   /** What the driver last reported, whatever the clock says. */
@@ -100,7 +101,7 @@ export class SessionCore implements Route, SessionLink {
       },
     });
     this.#deadline = new DeadlineMonitor(this.#session, marginMs, {
-      passed: (pausedMs) => this.#lose(deadlinePassed(pausedMs), false),
+      passed: () => this.#lose(deadlinePassed(this.deadlineCause), false),
       // Calls and watches that found the session overdue continue as after a reconnect.
       recovered: (info) => this.#connected(info),
     });
@@ -181,6 +182,18 @@ export class SessionCore implements Route, SessionLink {
     return this.#isCalledBySimulation ? outsideSimulation(() => this.#deadline.validUntil) : this.#deadline.validUntil;
   }
 
+  /** Why the local deadline has passed, for error messages. Also available before the session has ended. */
+  get deadlineCause(): string {
+    return this.pauseCause ?? "no server confirmed the session in time";
+  }
+
+  /** Describes the pause during which the local deadline passed, if any. Does not make the deadline final. */
+  get pauseCause(): string | undefined {
+    const pausedMs = this.#deadline.pausedMs(this.nowMs);
+    if (pausedMs === undefined) return undefined;
+    return `this process was paused for ${(pausedMs / 1_000).toFixed(1)} s, for example by a blocked event loop`;
+  }
+
   /** The current time on the clock of `validUntil`, in milliseconds. */
   get nowMs(): number {
     return this.#isCalledBySimulation ? outsideSimulation(() => timers.performance.now()) : timers.performance.now();
@@ -229,8 +242,7 @@ export class SessionCore implements Route, SessionLink {
    * @throws the signal's reason
    */
   async backOff(error: Error, failures: number, signal?: AbortSignal): Promise<void> {
-    if (this.nowMs >= this.#nextBackoffWarningAt) {
-      this.#nextBackoffWarningAt = this.nowMs + backoffWarningIntervalMs;
+    if (this.#mayWarnOfBackoff(this.nowMs)) {
       this.logger.warn("the server rejects requests with a transient error; retrying", { error });
     }
     await pause(transientBackoffMs(failures), signal, this.signal);
@@ -397,11 +409,7 @@ function expiredByServer(): SessionExpiredError {
   return new SessionExpiredError("the server reported that the session has expired");
 }
 
-function deadlinePassed(pausedMs: number | undefined): SessionExpiredError {
-  const cause =
-    pausedMs === undefined
-      ? "no server confirmed the session in time"
-      : `this process was paused for ${(pausedMs / 1_000).toFixed(1)} s, for example by a blocked event loop`;
+function deadlinePassed(cause: string): SessionExpiredError {
   return new SessionExpiredError(`the local deadline passed: ${cause}`, { endedBy: "deadline" });
 }
 

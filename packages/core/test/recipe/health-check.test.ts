@@ -51,13 +51,41 @@ describe("HealthGate", () => {
     };
     gate = new HealthGate({ check, intervalMs: 100 }, () => {}, logger);
     await vi.advanceTimersByTimeAsync(300);
-    expect(warnings).toEqual([["health check failed", { error }]]);
+    expect(warnings).toEqual([[expect.stringContaining("the health check of the node failed"), { error }]]);
     isBroken = false;
     await vi.advanceTimersByTimeAsync(100);
     isBroken = true;
     await vi.advanceTimersByTimeAsync(100);
     expect(warnings.length).toBe(2);
   });
+
+  const checks = {
+    passes: () => true,
+    false: () => false,
+    throws: () => Promise.reject(new Error("broken")),
+    hangs: () => new Promise<boolean>(() => {}),
+  };
+  const returnedFalse = "the health check of /a returned false; its znode is absent until the check passes";
+  const failed = "the health check of /a failed; its znode is absent until the check passes";
+
+  it.for([
+    [["passes", "throws"], 1, [failed]],
+    [["passes", "hangs"], 1, [failed]],
+    [["passes", "throws"], 3, ["the health check of /a failed; its znode is removed after 3 consecutive failures"]],
+    [["false", "passes", "false", "passes", "false"], 1, [returnedFalse, returnedFalse]],
+    [["false", "throws", "false", "throws"], 1, [returnedFalse, failed]],
+  ] as const)(
+    "logs the znode and the cause for %j with a threshold of %i",
+    async ([steps, failureThreshold, expected]) => {
+      const warnings: string[] = [];
+      const logger = { ...silentLogger, warn: (message: string) => warnings.push(message) };
+      let count = 0;
+      const check = (): boolean | Promise<boolean> => checks[steps[count++] ?? "passes"]();
+      gate = new HealthGate({ check, failureThreshold }, () => {}, logger, undefined, "/a");
+      await vi.advanceTimersByTimeAsync(30_000);
+      expect(warnings).toEqual(expected);
+    },
+  );
 
   it("treats a thrown error or a rejection as unhealthy", async () => {
     await open(() => {

@@ -32,7 +32,7 @@ describe.each<[string, (lease: NodeLease) => void]>([
   ["session.connected", () => expect(opened.client.session.connected).toBe(false)],
   ["session.validUntil", () => expect(opened.client.session.validUntil).toBe(performance.now())],
   ["lease.validUntil", (lease) => expect(lease.validUntil).toBe(performance.now())],
-  ["lease.assertHeld()", (lease) => expect(() => lease.assertHeld()).toThrow("no server confirmed")],
+  ["lease.assertHeld()", (lease) => expect(() => lease.assertHeld()).toThrow("this process was paused")],
 ])("%s after a stall", (_, expectPassed) => {
   it("makes the deadline final, although an unread response would have extended it", async () => {
     const lease = stall();

@@ -13,6 +13,7 @@ import {
   transientBackoffMs,
   waitForStop,
   warnIfUncommitted,
+  warningLimiter,
 } from "@quorate/core/internal";
 import { isPermanentError } from "@quorate/core/recipe";
 import { Consumer, type ConsumerParts } from "./consumer.ts";
@@ -43,7 +44,7 @@ export class Worker<Value> {
   #failure: Failure | undefined;
   /** The number of callbacks that timed out, still run, and no longer have a slot. */
   #abandoned = 0;
-  #quietUntil = 0;
+  readonly #mayWarn = warningLimiter(warningIntervalMs);
 
   constructor(parts: ConsumerParts<Value>, callback: (item: QueueItem<Value>) => unknown, settings: RunSettings) {
     this.#parts = parts;
@@ -198,10 +199,7 @@ export class Worker<Value> {
     }
     if (isPermanentError(error)) return this.#fail(error);
     // All slots tend to fail together.
-    const now = timers.performance.now();
-    if (now < this.#quietUntil) return;
-    this.#quietUntil = now + warningIntervalMs;
-    this.#warn("could not claim an item; retrying", { error });
+    if (this.#mayWarn(timers.performance.now())) this.#warn("could not claim an item; retrying", { error });
   }
 
   #fail(error: unknown): void {

@@ -3,6 +3,7 @@ import { checkInteger, checkNumber, invalidArgument } from "../../arguments/rang
 import { pause } from "../../async/abort.ts";
 import { withDeadlineSignal } from "../../async/deadline.ts";
 import { type Logger, silentLogger } from "../../diagnostics/logger.ts";
+import { warningLimiter } from "../../diagnostics/warning-limiter.ts";
 import { timers } from "../../time/timers.ts";
 
 /** A periodic check that decides whether the node should exist. Pass only a function to use the default options. */
@@ -79,7 +80,10 @@ export class HealthGate {
   readonly #path: string;
   /** Whether the log says why the node is unhealthy now. */
   #isExplained = false;
-  #warnedAt = Number.NEGATIVE_INFINITY;
+  /** Whether an error was logged since the check last passed. */
+  #hasLoggedError = false;
+  /** Unset until the node is first healthy: the warning of a warm-up must not hide a failure soon after the start. */
+  #mayWarn: ((nowMs: number) => boolean) | undefined;
   readonly #stop = new AbortController();
 
   /** @throws InvalidArgumentError */
@@ -131,8 +135,12 @@ export class HealthGate {
       if (signal.aborted) return;
       this.#history = withResult(this.#history, result === "passed", this.#options);
       const { isHealthy } = this.#history;
-      if (isHealthy === true) this.#isExplained = false;
-      else if (result === "returned-false") this.#explain();
+      if (result === "passed") this.#hasLoggedError = false;
+      else if (result !== "returned-false") this.#logError(result.error);
+      if (isHealthy === true) {
+        this.#isExplained = false;
+        this.#mayWarn ??= warningLimiter(warningIntervalMs);
+      } else if (result === "returned-false") this.#explain();
       const hasChanged = isHealthy !== this.#isHealthy;
       this.#isHealthy = isHealthy;
       if (hasChanged) this.#onChange();
@@ -141,22 +149,27 @@ export class HealthGate {
   }
 
   #explain(): void {
-    if (this.#isExplained || timers.performance.now() - this.#warnedAt < warningIntervalMs) return;
+    if (this.#isExplained || this.#mayWarn?.(timers.performance.now()) === false) return;
     this.#isExplained = true;
-    this.#warnedAt = timers.performance.now();
     this.#logger.warn(`the health check of ${this.#path} returned false; its znode is absent until the check passes`);
   }
 
-  async #check(signal: AbortSignal): Promise<"passed" | "returned-false" | "threw"> {
+  #logError(error: unknown): void {
+    if (this.#hasLoggedError) return;
+    this.#hasLoggedError = true;
+    const later = `removed after ${this.#options.failureThreshold} consecutive failures`;
+    const effect = this.#history.isHealthy === true ? later : "absent until the check passes";
+    this.#logger.warn(`the health check of ${this.#path} failed; its znode is ${effect}`, { error });
+  }
+
+  async #check(signal: AbortSignal): Promise<"passed" | "returned-false" | { readonly error: unknown }> {
     const { timeoutMs = 5_000 } = this.#options;
     try {
       const check = async (inner: AbortSignal): Promise<HealthCheckResult> => this.#options.check(inner);
       const result = await withDeadlineSignal({ signal, timeoutMs }, { op: "healthCheck" }, check);
       return result === false ? "returned-false" : "passed";
     } catch (error) {
-      // Log only the first of several consecutive failures.
-      if (!signal.aborted && this.#history.failures === 0) this.#logger.warn("health check failed", { error });
-      return "threw";
+      return { error };
     }
   }
 }

@@ -170,9 +170,7 @@ export class NodeLease implements Lease {
     if (this.#loss.error !== undefined) throw this.#loss.error;
     if (isAfterRelease || this.#phase === "released") throw this.#releasedError();
     const { nowMs } = coreOf(this.#session);
-    if (nowMs >= this.#session.validUntil) {
-      throw this.#error("deadline-passed", "no server confirmed the session in time");
-    }
+    if (nowMs >= this.#session.validUntil) throw this.#error("deadline-passed", coreOf(this.#session).deadlineCause);
     if (this.#deadline !== undefined && nowMs >= this.#deadline()) {
       throw this.#error("deadline-passed", "it was not renewed in time");
     }
@@ -305,13 +303,15 @@ export class NodeLease implements Lease {
   #loseSession(): void {
     const cause: unknown = this.#session.signal.reason;
     const byDeadline = cause instanceof SessionExpiredError && cause.endedBy === "deadline";
-    if (byDeadline) this.#lose("deadline-passed", "no server confirmed the session in time", cause);
+    if (byDeadline) this.#lose("deadline-passed", coreOf(this.#session).deadlineCause, cause);
     else this.#lose("session-ended", "the session ended", cause);
   }
 
   #lose(reason: LeaseLostReason, detail: string, cause?: unknown): LeaseLostError {
     if (this.#loss.error !== undefined) return this.#loss.error;
-    const error = this.#error(reason, detail, cause);
+    // A process that resumes may read the effects of its session's expiry before it checks the deadline.
+    const pause = reason === "deadline-passed" ? undefined : coreOf(this.#session).pauseCause;
+    const error = this.#error(reason, pause === undefined ? detail : `${detail}; ${pause}`, cause);
     this.#loss.record(error, () => {
       this.#end();
       this.#watch?.stop();

@@ -261,7 +261,7 @@ describe("loss of a NodeLease", () => {
     expect(thrown(() => lease.assertHeld())).toMatchObject({
       code: "LEASE_LOST",
       reason: "deadline-passed",
-      message: `lock /l is no longer held: ${details["deadline-passed"]}`,
+      message: expect.stringContaining("is no longer held: this process was paused for 7.5 s"),
     });
     expect(await rejection(lease.transaction().commit())).toMatchObject({ reason: "deadline-passed" });
     vi.mocked(performance.now).mockReturnValue(validUntil - 1);
