@@ -33,5 +33,6 @@ export function publishedPackages(version, registryFlags) {
   const areMissing = error !== undefined && Object.values(error).every((each) => each?.code === "E404");
   if (result.status !== 0 && !areMissing)
     exitOnProblems([`npm view failed: ${result.error?.message ?? result.stderr}`]);
-  return new Set(Object.values(names));
+  // npm 12 wraps each name in an array.
+  return new Set(Object.values(names).flat());
 }
