@@ -26,7 +26,7 @@ export function loadBinding(): Binding {
     return createRequire(import.meta.url ?? __filename)("kerberos") as Binding;
   } catch (cause) {
     throw new UnsupportedError(
-      "Kerberos needs the npm package kerberos, which is not installed or cannot be loaded: install kerberos@7 or kerberos@8 (without its prebuilt binary, this requires a C++ compiler and the headers in libkrb5-dev)",
+      "Kerberos needs the npm package kerberos, which is not installed or cannot be loaded: install kerberos@7 or kerberos@8 (without its prebuilt binary, this requires a C++ compiler and the headers in libkrb5-dev); with npm 12 or later, then run `npm install-scripts approve kerberos` and `npm rebuild kerberos`",
       { op: "kerberos", cause },
     );
   }

@@ -11,7 +11,7 @@ let found: Partial<Handle> | undefined;
 /**
  * Loads the peer dependency.
  *
- * @throws UnsupportedError if it is not installed, was compiled for another Node.js version, or has an unsupported
+ * @throws UnsupportedError if it is not installed, is not compiled for this Node.js version, or has an unsupported
  *   version
  */
 export function loadBinding(): Binding {
@@ -26,8 +26,11 @@ function find(): Partial<Handle> {
     wrapper = createRequire(import.meta.url ?? __filename)("zookeeper");
   } catch (error) {
     const { code } = error as { readonly code?: unknown };
-    const why = code === "MODULE_NOT_FOUND" ? "is not installed" : "cannot be loaded";
-    throw unusable(`${why}: install zookeeper@7.3.0 (this requires python3, make and a C++ compiler)`, error);
+    const why =
+      code === "MODULE_NOT_FOUND"
+        ? "is not installed: run `with_sock_cloexec=yes npm install zookeeper@7.3.0`"
+        : "cannot be loaded: run `npm install-scripts approve zookeeper` (npm 12 or later), then `with_sock_cloexec=yes npm rebuild zookeeper`";
+    throw unusable(`${why} (this requires python3, make and a C++ compiler)`, error);
   }
   // The package does not export the native class, so get it from an instance that never connects.
   const handle = isClass(wrapper) ? (new wrapper({}) as { readonly native?: Partial<Handle> }).native : undefined;
