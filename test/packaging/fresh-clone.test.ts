@@ -37,7 +37,15 @@ test("npm run demo works in a fresh clone, with only the minimal install", async
 const withoutCompiler = { CC: "false", CXX: "false" };
 
 test("npm installs the packages and the command from a git URL", async () => {
-  await using consumer = await Consumer.install({ "quorate-workspace": `git+file://${clone}` }, withoutCompiler);
+  await using consumer = await Consumer.install({});
+  await consumer.runWith(
+    withoutCompiler,
+    "npm",
+    "install",
+    "--engine-strict",
+    "--allow-git=root",
+    `git+file://${clone}`,
+  );
   await consumer.write("example.ts", await readFile("examples/exclusive-job/src/main.ts", "utf8"));
   await using server = await EmbeddedServer.start();
   const environment = { QUORATE_CONNECT: server.connectString };
