@@ -1,6 +1,13 @@
 /**
  * Compares the CPU time per operation of the current build with that of the last release, on an embedded server. Fails
- * on a regression of more than 10%. docs/internals/performance.md describes the method and its limits.
+ * on a regression of more than 10%. The noise is about 5%.
+ *
+ * Each build runs in its own process, without V8's helper threads. In each round, both run each scenario for a few
+ * milliseconds, so other load affects them almost equally. A scenario's ratio is the median of its rounds' ratios. While
+ * one is above 1.05, the check adds the rounds of two new processes, at most twice.
+ *
+ * A median omits rare costs, such as a full garbage collection, and CPU time omits waiting. The processes have a small
+ * young generation, so do not compare their microseconds with those of the other benchmarks.
  *
  *     npm run bench:check [-- --base <directory, tag or commit>] [--rounds 80]
  */
@@ -15,7 +22,7 @@ import { median, type Sample } from "./measure.ts";
 import { Host } from "./recipes/host.ts";
 
 /** The commit of the last release. */
-const lastRelease = "d8ef0633";
+const lastRelease = "26538af6";
 const allowedLoss = 0.1;
 /** Excludes most of the JIT compiler's work from the measurement. */
 const warmUpRounds = 25;
