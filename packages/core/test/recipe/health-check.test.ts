@@ -74,6 +74,7 @@ describe("HealthGate", () => {
     [["passes", "throws"], 3, ["the health check of /a failed; its znode is removed after 3 consecutive failures"]],
     [["false", "passes", "false", "passes", "false"], 1, [returnedFalse, returnedFalse]],
     [["false", "throws", "false", "throws"], 1, [returnedFalse, failed]],
+    [["passes", "false", "throws", "passes", "false", "throws"], 1, [returnedFalse, failed]],
   ] as const)(
     "logs the znode and the cause for %j with a threshold of %i",
     async ([steps, failureThreshold, expected]) => {
@@ -86,6 +87,18 @@ describe("HealthGate", () => {
       expect(warnings).toEqual(expected);
     },
   );
+
+  it.for(["false", "throws"] as const)("logs %s once for successive gates, without a URL's query", async (name) => {
+    const logger = { ...silentLogger, warn: vi.fn<(message: string) => void>() };
+    let history: HealthGate["history"] | undefined;
+    for (let count = 0; count < 2; count++) {
+      gate = new HealthGate(checks[name], () => {}, logger, history, "/a%3Ftoken%3Dsecret");
+      await vi.advanceTimersByTimeAsync(0);
+      gate.stop();
+      ({ history } = gate);
+    }
+    expect(logger.warn.mock.calls.map(([message]) => message)).toEqual([expect.stringContaining(" /a%3F... ")]);
+  });
 
   it("treats a thrown error or a rejection as unhealthy", async () => {
     await open(() => {

@@ -94,10 +94,11 @@ async function checkPaths({ registeredArguments, processedArgs }: Command): Prom
  * without a quorum, and `quorate dev` would then move its applications to an empty server.
  */
 function isLocalRefusal(error: unknown): boolean {
-  if ((error as ConnectError | undefined)?.code !== "CONNECT") return false;
-  const causes = (error as ConnectError).attempts.map(({ cause }) => cause as { code?: string; address?: string });
-  const isLocal = causes.some(({ address = "" }) => address === "::1" || address.startsWith("127."));
-  return isLocal && causes.every(({ code }) => code === "ECONNREFUSED");
+  const failure = (error instanceof CommandError ? error.cause : error) as ConnectError | undefined;
+  const attempts = failure?.code === "CONNECT" ? failure.attempts : [];
+  // Another name may stand for several servers, of which only the latest failure is known.
+  const isLocal = attempts.some(({ server }) => /^(127\.|\[::1\]:|localhost:)/i.test(server));
+  return isLocal && attempts.every(({ cause }) => (cause as { code?: string }).code === "ECONNREFUSED");
 }
 
 const noServerHint = "no server is listening there; start one with 'quorate dev', or use --connect";

@@ -19,3 +19,9 @@ test("status reports an unknown quorum if no server responds", async () => {
   expect({ status, stdout }).toEqual({ status: 1, stdout: expect.stringContaining("quorum: unknown") });
   expect(JSON.parse((await call(["status", "--json"], closedPort)).stdout)).toMatchObject({ quorum: false });
 });
+
+test.for(["lock", "lead"])("%s suggests 'quorate dev' if the only server refuses the connection", async (name) => {
+  await using closedPort = await refusingPort();
+  const { stderr } = await call([name, "/a", "--connect-timeout", "500ms", "--", process.execPath], closedPort);
+  expect(stderr).toContain("quorate dev");
+});

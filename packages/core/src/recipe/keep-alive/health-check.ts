@@ -5,6 +5,7 @@ import { withDeadlineSignal } from "../../async/deadline.ts";
 import { type Logger, silentLogger } from "../../diagnostics/logger.ts";
 import { warningLimiter } from "../../diagnostics/warning-limiter.ts";
 import { timers } from "../../time/timers.ts";
+import { withoutQuery } from "../../znode/path.ts";
 
 /** A periodic check that decides whether the node should exist. Pass only a function to use the default options. */
 export type HealthCheck = HealthCheckOptions | HealthCheckOptions["check"];
@@ -79,9 +80,10 @@ export class HealthGate {
   readonly #onChange: () => void;
   readonly #path: string;
   /** Whether the log says why the node is unhealthy now. */
-  #isExplained = false;
+  #isExplained: boolean;
   /** Whether an error was logged since the check last passed. */
-  #hasLoggedError = false;
+  #hasLoggedError: boolean;
+  readonly #mayLogLaterError = warningLimiter(warningIntervalMs);
   /** Unset until the node is first healthy: the warning of a warm-up must not hide a failure soon after the start. */
   #mayWarn: ((nowMs: number) => boolean) | undefined;
   readonly #stop = new AbortController();
@@ -108,9 +110,11 @@ export class HealthGate {
       checkInteger(`healthCheck.${option}`, value, { min: 1 }, { op: "healthCheck" });
     }
     this.#history = history;
+    this.#isExplained = history.isHealthy === false;
+    this.#hasLoggedError = history.failures > 0;
     this.#options = options;
     this.#logger = logger;
-    this.#path = path;
+    this.#path = withoutQuery(path);
     this.#onChange = onChange;
     void this.#run(this.#stop.signal);
   }
@@ -155,7 +159,8 @@ export class HealthGate {
   }
 
   #logError(error: unknown): void {
-    if (this.#hasLoggedError) return;
+    if (this.#hasLoggedError || (this.#history.failures > 1 && !this.#mayLogLaterError(timers.performance.now())))
+      return;
     this.#hasLoggedError = true;
     const later = `removed after ${this.#options.failureThreshold} consecutive failures`;
     const effect = this.#history.isHealthy === true ? later : "absent until the check passes";

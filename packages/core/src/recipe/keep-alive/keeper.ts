@@ -13,6 +13,7 @@ import { peekState } from "../../session/peek.ts";
 import { coreOf, type Session } from "../../session/session.ts";
 import { elapsedSince, now } from "../../time/clock.ts";
 import { clampDelay, nextImmediate, timers } from "../../time/timers.ts";
+import { withoutQuery } from "../../znode/path.ts";
 import { retryAcrossSessions, transientRetryDelayMs } from "../retry.ts";
 import { createNode } from "./create-node.ts";
 import { type DataAdapter, StoredForm } from "./data-adapter.ts";
@@ -194,7 +195,7 @@ export class Keeper {
     await pause(nextSessionWaitMs, done, isEphemeral && this.#mayExist ? session?.signal : undefined);
     if (!done.aborted && !isEphemeral && this.#mayExist && this.#disposal !== "leave") {
       routine(this.#client.logger).warn(
-        `${this.#creation.path} is not deleted yet; the client deletes it when it reconnects`,
+        `${withoutQuery(this.#creation.path)} is not deleted yet; the client deletes it when it reconnects`,
       );
     }
     this.#end();
@@ -312,7 +313,7 @@ export class Keeper {
     this.#mayBeForeign = result.mayBeForeign;
     this.#ownership.wrote(stat);
     if (result.unmarked !== undefined) {
-      const message = `cannot mark the takeover of ${path}: an older process that is still running may overwrite it`;
+      const message = `cannot mark the takeover of ${withoutQuery(path)}: an older process that is still running may overwrite it`;
       this.#client.logger.warn(message, { error: result.unmarked });
     }
     // An adopted node may hold older data.
@@ -337,7 +338,7 @@ export class Keeper {
   #yield(): void {
     if (!this.#isSuperseded) {
       this.#client.logger.warn(
-        `a newer process has taken over ${this.#creation.path}; waiting until its znode is deleted`,
+        `a newer process has taken over ${withoutQuery(this.#creation.path)}; waiting until its znode is deleted`,
       );
     }
     this.#isSuperseded = true;
@@ -353,7 +354,7 @@ export class Keeper {
       this.#unreadableSince = timers.performance.now();
       const { path } = this.#creation;
       this.#client.logger.warn(
-        `cannot create ${path}: a znode exists there and the client has no read permission; waiting until it is deleted`,
+        `cannot create ${withoutQuery(path)}: a znode exists there and the client has no read permission; waiting until it is deleted`,
       );
     }
     return Math.max(0, this.#unreadableSince + negotiatedTimeoutMs - timers.performance.now());
@@ -476,7 +477,7 @@ export class Keeper {
         : retryAcrossSessions(client, undefined, (next) => this.#remove(next)));
     } catch (error) {
       if (isEphemeral && (session.signal.aborted || error instanceof SessionExpiredError)) return;
-      client.logger.error(`failed to delete ${this.#creation.path}`, { error });
+      client.logger.error(`failed to delete ${withoutQuery(this.#creation.path)}`, { error });
     }
   }
 
@@ -486,8 +487,9 @@ export class Keeper {
     if (this.#stop.signal.aborted) return;
     const { path } = this.#creation;
     const isFailedDelete = this.#gate?.isHealthy === false && this.#mayExist;
-    if (isFailedDelete) logger.error(`failed to delete ${path} after a failed health check; retrying`, { error });
-    else logger.warn(`failed to maintain ${path}; retrying`, { error });
+    if (isFailedDelete)
+      logger.error(`failed to delete ${withoutQuery(path)} after a failed health check; retrying`, { error });
+    else logger.warn(`failed to maintain ${withoutQuery(path)}; retrying`, { error });
     if (this.#node === undefined) this.#setState({ kind: "absent", reason: "refused", error });
     const ended = this.#session?.signal;
     await pause(isFailedDelete ? failedDeleteRetryMs : transientRetryDelayMs, this.#stop.signal, ended);
