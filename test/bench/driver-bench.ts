@@ -10,8 +10,8 @@ import { writeFile } from "node:fs/promises";
 import { argv, env } from "node:process";
 import { fileURLToPath } from "node:url";
 import { connect } from "@quorate/core";
-import { ZooKeeperEnsemble } from "@quorate/testing";
 import { markdownTable } from "markdown-table";
+import { startEnsemble } from "../support/ensembles.ts";
 import { medianOf, type Sample } from "./measure.ts";
 import type { RunScenario } from "./peer-process.ts";
 import { type PeerName, peerNames } from "./peers/peer.ts";
@@ -106,6 +106,6 @@ async function bench(servers: string): Promise<void> {
 
 if (env["QUORATE_CONNECT"] !== undefined) await bench(env["QUORATE_CONNECT"]);
 else {
-  await using ensemble = await ZooKeeperEnsemble.start({ nodes: 1, tickTimeMs: 2000 });
+  await using ensemble = await startEnsemble({ nodes: 1, tickTimeMs: 2000 });
   await bench(await ensemble.directConnectString());
 }

@@ -16,7 +16,7 @@
 import { writeFile } from "node:fs/promises";
 import { env } from "node:process";
 import { parseArgs } from "node:util";
-import { ZooKeeperEnsemble } from "@quorate/testing";
+import { startEnsemble } from "../support/ensembles.ts";
 import { compare, type Result, resultTable, verdictsOf, verdictTable } from "./recipes/compare.ts";
 import { DurableServers } from "./recipes/durable-servers.ts";
 import { failoverTable, measureFailover } from "./recipes/failover.ts";
@@ -79,7 +79,7 @@ async function measureOnEnsemble(): Promise<object> {
   const others = ["round trips", "overload", "waiters", "instances", "shards", ...fleetScenarios];
   if (chosen.length === 0 && !others.some(isChosen)) return {};
   if (env["QUORATE_CONNECT"] !== undefined) return measureOn(env["QUORATE_CONNECT"]);
-  await using ensemble = await ZooKeeperEnsemble.start({ nodes: 3, tickTimeMs: 2000 });
+  await using ensemble = await startEnsemble({ nodes: 3, tickTimeMs: 2000 });
   const leader = await ensemble.leader();
   const servers = (await ensemble.directConnectString()).split(",");
   // The leader responds faster, so it has the same position in every run. The first client uses a follower.
