@@ -1,0 +1,184 @@
+import type { Client, Lease, Session } from "@quorate/core";
+import {
+  attemptWhenConnected,
+  defineCallOptions,
+  leaseStatus,
+  type NodeLease,
+  type OptionNames,
+  peek,
+  type TimeoutExtension,
+} from "@quorate/core/internal";
+import {
+  acquireLease,
+  type CallOptions,
+  deleteOwnNode,
+  retryAcrossSessions,
+  type WaitQueue,
+} from "@quorate/core/recipe";
+import { contenderData } from "../contender.ts";
+import { Lock, type LockOptions, type LockRunOptions } from "../lock.ts";
+import { OwnerScope, withOwner } from "../owner.ts";
+import { OwnerAcquisitions } from "../owner-acquisitions.ts";
+import { writerQueue } from "./layout.ts";
+import { createNestedHold } from "./nested-hold.ts";
+import { OwnedHolds, type SessionHold } from "./owned-holds.ts";
+
+export interface ReadWriteAcquireOptions extends CallOptions {
+  /**
+   * The owner that acquires the lock, compared by identity. An owner may acquire a lock that it already holds, and a
+   * writer may also read. A reader may not upgrade to the write lock. Default: the current owner; see `runAsOwner()`.
+   */
+  readonly owner?: unknown;
+}
+
+const acquireOptions: OptionNames<ReadWriteAcquireOptions> = defineCallOptions({
+  owner: true,
+  signal: true,
+  timeoutMs: true,
+});
+
+/** What the read lock and the write lock know about each other's owners. */
+interface SharedByModes {
+  readonly acquisitions: OwnerAcquisitions;
+  readonly holds: OwnedHolds[];
+}
+
+/** The base class of the read lock and the write lock. */
+export abstract class ModeLock<Held extends Lease = Lease> extends Lock<ReadWriteAcquireOptions, Held> {
+  /** The holds in this mode, by owner. */
+  readonly holds: OwnedHolds = new OwnedHolds();
+  /** Shared by the read lock and the write lock. */
+  readonly owners: OwnerScope;
+  readonly #shared: SharedByModes;
+  readonly #queue: WaitQueue;
+  readonly #subject: string;
+  readonly #data: string;
+
+  /** @param other the lock of the other mode, if it was constructed first */
+  constructor(client: Client, queue: WaitQueue, mode: "read" | "write", options: LockOptions, other?: ModeLock) {
+    super(client, queue.directory, options, acquireOptions, `${mode}-lock`);
+    this.owners = other?.owners ?? new OwnerScope();
+    this.#shared = other === undefined ? { acquisitions: new OwnerAcquisitions(), holds: [] } : other.#shared;
+    this.#shared.holds.push(this.holds);
+    this.#queue = queue;
+    this.#subject = `${mode} lock ${queue.directory}`;
+    this.#data = contenderData(options.id);
+  }
+
+  /** Like `Lock.run()`. The callback owns this read-write lock until it settles. */
+  override run<T>(
+    callback: (lease: Held) => Promise<T> | T,
+    options: ReadWriteAcquireOptions & LockRunOptions = {},
+  ): Promise<T> {
+    if (options === null) return super.run(callback, options);
+    const owner = this.owners.ownerOf(options) ?? Symbol(`holder of ${this.path}`);
+    return super.run((lease) => this.owners.run(owner, lease, callback), withOwner(options, owner));
+  }
+
+  /** Creates a nested hold in this mode, directly after a hold of the same owner in either mode. */
+  holdNested(own: SessionHold, owner: unknown): Promise<NodeLease> {
+    // oxlint-disable-next-line typescript/no-deprecated -- an application may have overridden the old name
+    const holding = this.holdBehind(own, owner);
+    own.lease.keepUntil(holding);
+    return holding;
+  }
+
+  /** @deprecated Use `holdNested()`. */
+  holdBehind(own: SessionHold, owner: unknown): Promise<NodeLease> {
+    return this.#holdNested(own, owner);
+  }
+
+  async #holdNested(own: SessionHold, owner: unknown): Promise<NodeLease> {
+    const onRelease = (): void => this.holds.remove(owner, lease);
+    const lease = await createNestedHold(own, { queue: this.#queue, onRelease, ...this.#holdOptions() });
+    this.holds.add(owner, { session: own.session, lease });
+    return lease;
+  }
+
+  protected override take(
+    options: ReadWriteAcquireOptions,
+    signal: AbortSignal | undefined,
+    extension?: TimeoutExtension,
+  ): Promise<Held> {
+    const owner = this.owners.ownerOf(options);
+    return this.owners.acquire(owner, () =>
+      retryAcrossSessions(this.client, signal, (session) =>
+        this.#attempt(session, { owner, signal, waits: true, extension }),
+      ),
+    );
+  }
+
+  protected override tryTake(
+    options: ReadWriteAcquireOptions,
+    signal: AbortSignal | undefined,
+  ): Promise<Held | undefined> {
+    const owner = this.owners.ownerOf(options);
+    return this.owners.acquire(owner, () =>
+      attemptWhenConnected(this.client, signal, (session) => this.#attempt(session, { owner, signal, waits: false })),
+    );
+  }
+
+  /** Calls `hold()`, after the owner's earlier acquisition has ended. */
+  #attempt(session: Session, options: ModeAttemptOptions): Promise<Held | undefined> {
+    const { owner, signal, waits } = options;
+    const { acquisitions, holds } = this.#shared;
+    const ownLeases = (): NodeLease[] => holds.flatMap((mode) => mode.of(owner)?.lease ?? []);
+    const acquire = (): Promise<Held | undefined> => {
+      // A hold that is being released cannot be shared, but the nested holds that delay its release can.
+      const releasing = ownLeases()
+        .find((lease) => peek(() => leaseStatus(lease)) === "released")
+        ?.[Symbol.asyncDispose]();
+      return releasing?.then(() => this.#attempt(session, options)) ?? this.hold(session, options);
+    };
+    // A try cannot deadlock, so a try to read need not fail because the owner's other read is in flight.
+    if (owner === undefined || (!waits && acquisitions.isWaiting(owner))) return acquire();
+    const isHeld = (): boolean => ownLeases().length > 0;
+    return acquisitions.run(owner, { signal, waits, isHeld, enter: acquire, acquire });
+  }
+
+  protected override get waitQueues(): readonly WaitQueue[] {
+    return [writerQueue(this.path)];
+  }
+
+  /**
+   * Tries to acquire the lock in one session.
+   *
+   * @returns undefined if the lock is taken and `waits` is false, or if another client deleted the znode
+   */
+  protected abstract hold(session: Session, options: ModeAttemptOptions): Promise<Held | undefined>;
+
+  /** Enqueues a new contender, and waits for the contenders that block it. */
+  protected enqueueAndHold(session: Session, options: ModeAttemptOptions): Promise<NodeLease | undefined> {
+    // oxlint-disable-next-line typescript/no-deprecated -- an application may have overridden the old name
+    return this.holdInLine(session, options);
+  }
+
+  /** @deprecated Use `enqueueAndHold()`. */
+  protected holdInLine(session: Session, options: ModeAttemptOptions): Promise<NodeLease | undefined> {
+    return this.#enqueueAndHold(session, options);
+  }
+
+  async #enqueueAndHold(session: Session, options: ModeAttemptOptions): Promise<NodeLease | undefined> {
+    const { owner, signal, waits, extension } = options;
+    let lease: NodeLease | undefined;
+    const release = (_: unknown, path: string): Promise<void> => {
+      if (lease !== undefined) this.holds.remove(owner, lease);
+      return deleteOwnNode(session, path);
+    };
+    lease = await acquireLease(session, this.#queue, { signal, waits, extension, release, ...this.#holdOptions() });
+    if (lease !== undefined) this.holds.add(owner, { session, lease });
+    return lease;
+  }
+
+  #holdOptions() {
+    const { client, resource, onSuspended } = this;
+    return { data: this.#data, subject: this.#subject, resource, onSuspended, logger: client.logger };
+  }
+}
+
+export interface ModeAttemptOptions {
+  readonly owner: unknown;
+  readonly signal: AbortSignal | undefined;
+  readonly waits: boolean;
+  readonly extension?: TimeoutExtension | undefined;
+}

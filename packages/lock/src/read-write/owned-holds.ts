@@ -1,0 +1,42 @@
+import type { Session } from "@quorate/core";
+import { hasTimedOut, LinkedQueue, type NodeLease, onceAborted } from "@quorate/core/internal";
+import { isLostWithZnode } from "../owner.ts";
+
+/** A lease and the session that it belongs to. */
+export interface SessionHold {
+  readonly session: Session;
+  readonly lease: NodeLease;
+}
+
+/** The holds on a read lock or a write lock, by owner. */
+export class OwnedHolds {
+  readonly #holds = new Map<unknown, LinkedQueue<SessionHold>>();
+  readonly #byLease = new WeakMap<NodeLease, SessionHold>();
+
+  /** Ignores a hold of an ended session, and one that only remains so that its callback can stop after `runTimeoutMs`. */
+  of(owner: unknown): SessionHold | undefined {
+    return this.#holds.get(owner)?.find(({ lease, session }) => !session.signal.aborted && !hasTimedOut(lease));
+  }
+
+  /**
+   * Records a hold until it is released or lost. A lost hold whose znode still exists stays recorded, so that the
+   * owner's next acquisition fails instead of waiting for that znode.
+   */
+  add(owner: unknown, hold: SessionHold): void {
+    if (owner === undefined) return;
+    const holds = this.#holds.get(owner) ?? new LinkedQueue();
+    holds.add(hold);
+    this.#holds.set(owner, holds);
+    this.#byLease.set(hold.lease, hold);
+    onceAborted(hold.lease.signal, () => {
+      if (!isLostWithZnode(hold.lease, hold.session)) this.remove(owner, hold.lease);
+    });
+  }
+
+  remove(owner: unknown, lease: NodeLease): void {
+    const holds = this.#holds.get(owner);
+    const hold = this.#byLease.get(lease);
+    if (hold !== undefined) holds?.delete(hold);
+    if (holds?.size === 0) this.#holds.delete(owner);
+  }
+}
