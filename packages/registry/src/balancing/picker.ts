@@ -4,7 +4,8 @@ import type { ServiceInstance } from "../entry/service-instance.ts";
 import { InstanceStats } from "./ejection.ts";
 import type { InstanceFilter } from "./filter.ts";
 import { cacheKeyOf, matchesFilter } from "./filter.ts";
-import { eligibleFor, isSticky, narrowingOf, type PickContext, type Strategy } from "./strategies.ts";
+import { narrowingOf } from "./narrowing.ts";
+import { eligibleFor, isSticky, type PickContext, type Strategy } from "./strategies.ts";
 import type { WarmUp } from "./warm-up.ts";
 
 export interface PickOptions<Payload = unknown> {

@@ -1,0 +1,29 @@
+import type { RandomSource } from "@quorate/core";
+import type { ServiceInstance } from "../entry/service-instance.ts";
+
+/** The information that a strategy may use in addition to the candidates. */
+export interface PickContext {
+  /** The routing key of this pick, such as a customer id. */
+  readonly key: string | undefined;
+  /** A key that is unique to one discovered service and constant for its lifetime. */
+  readonly ownKey: string;
+  readonly random: RandomSource;
+  /** The number of the last pick that chose this instance; 0 if none did. */
+  lastPick(instance: ServiceInstance): number;
+  /** The number of the instance's calls that were picked but not yet reported. */
+  outstanding(instance: ServiceInstance): number;
+}
+
+/**
+ * A load-balancing strategy. It chooses one of the candidates, of which there is at least one. It should be pure: the
+ * discovered service holds all state between picks, so that one strategy can serve any number of services.
+ *
+ * `candidates` is the same array until something changes, so data derived from it can be cached in a `WeakMap`. If a
+ * strategy throws, the error is logged and a random instance is picked.
+ *
+ * @returns the index of the candidate
+ */
+export type Strategy<Payload = unknown> = (
+  candidates: readonly ServiceInstance<Payload>[],
+  context: PickContext,
+) => number;
