@@ -154,8 +154,9 @@ test("the native driver keeps at most 1,000 requests in flight, and pings ahead 
 test("the native driver supports a TTL that exceeds 32 bits", async () => {
   await using server = await EmbeddedServer.start();
   await using client = await connect(server.connectString, { driver: native() });
-  // Truncated to the C client's 32 bits, this would be the invalid TTL 0.
   await client.create("/a", "", { ttlMs: 2 ** 32 });
+  const znode = server.snapshot().znodes.find(({ path }) => path === "/a");
+  expect(znode?.lifetime).toEqual({ kind: "ttl", ttlMs: 2 ** 32 });
 });
 
 test("the native driver leaves no timers after close()", async () => {

@@ -117,10 +117,13 @@ describe("a SharedValue whose znode is recreated with the same version", () => {
   test("watch() yields the new value", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     await client.create(path, "1");
+    const values: unknown[] = [];
     for await (const state of new SharedValue(client, path).watch()) {
+      values.push(state.value);
       if (state.value === 100) break;
       await recreate(client, "100");
     }
+    expect(values).toEqual([1, 100]);
   });
 });
 
@@ -149,10 +152,13 @@ describe("a SharedValue whose znode is restored from a snapshot", () => {
     await client.create(path, "1");
     const snapshot = server.snapshot();
     await client.set(path, "2");
+    const values: unknown[] = [];
     for await (const state of new SharedValue(client, path).watch()) {
+      values.push(state.value);
       if (state.value === 1) break;
       server.load(snapshot);
     }
+    expect(values).toEqual([2, 1]);
   });
 });
 
