@@ -75,7 +75,7 @@ function recordOrigins(value: unknown, stored: unknown): void {
 export type Comparison = "versions" | "draft" | "visible";
 
 /** Like `isDeepStrictEqual()`, which misses private state and takes a filled cache for a change. */
-export function isEqual(first: unknown, second: unknown, comparison: Comparison): boolean {
+export function hasEqualState(first: unknown, second: unknown, comparison: Comparison): boolean {
   if (!isReference(first) || instancesIn(first).length === 0) return isDeepStrictEqual(first, second);
   const read = (item: object): State => (comparison === "versions" && origins.get(item)?.state) || stateOf(item);
   const equal = memoized((a, b) => {
@@ -112,7 +112,7 @@ const nativeTypes = [
 const textPrototypes = new Set<unknown>([URL.prototype, URLSearchParams.prototype, RegExp.prototype]);
 
 const isSameInput = {
-  draft: memoized((a, b) => isEqual(a, b, "visible")),
+  draft: memoized((a, b) => hasEqualState(a, b, "visible")),
   // A custom codec puts instances into the input. A tree reuses them for as long as their znode is unchanged.
   versions: memoized((a, b) => {
     const others = instancesIn(b);

@@ -184,7 +184,7 @@ export abstract class Lock<Options extends CallOptions = CallOptions, Held exten
 
   /**
    * Implements `acquire()`. `signal` combines the caller's signal and timeout. An override passes `extension` on to
-   * `super.take()`, or the lock is rarely granted under overload.
+   * `super.take()`, or the lock is rarely granted under overload. Its type and members are internal.
    */
   protected abstract take(
     options: Options,

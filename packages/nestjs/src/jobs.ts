@@ -2,7 +2,7 @@ import type { Client, Logger } from "@quorate/core";
 import { backoffMs, drainOf, pause, peekState, timers, validatePath, warnIfUncommitted } from "@quorate/core/internal";
 import { LeaderLatch, type LeaderLatchOptions, type Term } from "@quorate/leader";
 import { Schedule, type ScheduleOptions } from "@quorate/schedule";
-import { eagerResult, instanceMethod, type Method, methodName } from "./method.ts";
+import { checkNotLazy, instanceMethod, type Method, methodName } from "./method.ts";
 
 /** A method that the module calls by itself, bound to its instance. */
 export interface Job {
@@ -101,7 +101,7 @@ export function jobsOf(instance: object, client: Client): Job[] {
   return [...definitionsOf(instance)].flatMap(([key, definitions]) => {
     const name = methodName(instance, key);
     const callback = async (lease: unknown): Promise<unknown> =>
-      eagerResult(name, await (Reflect.get(instance, key) as Method).call(instance, lease));
+      checkNotLazy(name, await (Reflect.get(instance, key) as Method).call(instance, lease));
     return definitions.map(({ subject, define }) => ({
       name,
       subject,

@@ -29,7 +29,7 @@ export function instanceMethod(
  *
  * @throws InvalidArgumentError for an Observable or a generator, whose work would run without the lease or not at all
  */
-export function eagerResult(name: string, result: unknown): unknown {
+export function checkNotLazy(name: string, result: unknown): unknown {
   const { subscribe, next } = (result ?? {}) as { subscribe?: unknown; next?: unknown };
   const isGenerator = typeof next === "function" && Object.prototype.toString.call(result).endsWith("Generator]");
   if (typeof subscribe !== "function" && !isGenerator) return result;

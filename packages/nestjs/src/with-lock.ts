@@ -13,7 +13,7 @@ import type { ExclusiveLockOptions, LockRunOptions } from "@quorate/lock";
 import { onEachInstance } from "./container.ts";
 import { localLocks } from "./local-locks.ts";
 import { type LockedMethod, LockRunner } from "./lock-runner.ts";
-import { eagerResult, instanceMethod, methodName } from "./method.ts";
+import { checkNotLazy, instanceMethod, methodName } from "./method.ts";
 import { defaultLogger } from "./options.ts";
 
 export interface WithLockOptions extends ExclusiveLockOptions, LockRunOptions {
@@ -90,7 +90,7 @@ export function WithLock(
         const message = `${name} has @WithLock() and must be called on an instance that Nest provides, after its constructor; in a unit test, get the instance from a module that imports QuorateModule.forTesting()`;
         throw new InvalidArgumentError(message, { op: "WithLock" });
       }
-      const call = async (): Promise<unknown> => eagerResult(name, await method.apply(this, args));
+      const call = async (): Promise<unknown> => checkNotLazy(name, await method.apply(this, args));
       return runnerFor(injected).run(definition, typeof path === "function" ? path(...args) : path, call);
     }
     // Decorators such as @Get() store their metadata on the function, and Nest and Swagger read its name.

@@ -1,7 +1,8 @@
+import { isRecord } from "../values.ts";
 import { EditError } from "./errors.ts";
 import { assertExact, type InexactNumbers, numbersIn } from "./exact-numbers.ts";
 import { type Origins, withComments, withMoves } from "./moved-items.ts";
-import { isRecord, isSame, type Members, partnersOf } from "./same.ts";
+import { isSame, type Members, partnersOf } from "./same.ts";
 import { beginsLine, commentAfter, lineAfter, lineBegin, marginAt, marginOf, type Splice, spliced } from "./splices.ts";
 import type { Child, Span, Style, Syntax } from "./syntax.ts";
 

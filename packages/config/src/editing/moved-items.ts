@@ -1,4 +1,5 @@
-import { isRecord, isSame } from "./same.ts";
+import { isRecord } from "../values.ts";
+import { isSame } from "./same.ts";
 import { beginsLine, lineAfter, lineBegin, marginOf } from "./splices.ts";
 import type { Child, Span } from "./syntax.ts";
 

@@ -1,13 +1,8 @@
 import { types } from "node:util";
-import { isPlainObject } from "@quorate/core/internal";
-import { type Comparison, isEqual } from "../instances.ts";
-import { isReference } from "../values.ts";
+import { type Comparison, hasEqualState } from "../instances.ts";
+import { isRecord, isReference } from "../values.ts";
 
 export type Members = Readonly<Record<string, unknown>>;
-
-export function isRecord(value: unknown): value is Members {
-  return typeof value === "object" && value !== null && !Array.isArray(value) && isPlainObject(value);
-}
 
 /** The value of an own key, which excludes names like `toString`. */
 export function member(value: unknown, key: string): unknown {
@@ -48,7 +43,7 @@ export function differenceOf(
   if (types.isDate(a) && types.isDate(b)) return Object.is(a.getTime(), b.getTime()) ? undefined : [];
   if (typeof a === "bigint" && typeof b === "number") return Number(a) === b ? undefined : [];
   if (typeof a === "number" && typeof b === "bigint") return Number(b) === a ? undefined : [];
-  return isReference(a) && isEqual(a, b, comparison) ? undefined : [];
+  return isReference(a) && hasEqualState(a, b, comparison) ? undefined : [];
 }
 
 /** With more comparisons than this, a list is compared only from both ends. */

@@ -1,7 +1,7 @@
 import { types } from "node:util";
+import { isRecord } from "../values.ts";
 import { Reader } from "./brackets.ts";
 import { EditError } from "./errors.ts";
-import { isRecord } from "./same.ts";
 import { lineAfter, lineBegin } from "./splices.ts";
 import type { Child, Extent, Span, Syntax } from "./syntax.ts";
 

@@ -33,7 +33,7 @@ export function indexIn(data: Uint8Array | null): HistoryIndex | undefined {
       readonly versions: HistoryRecord[];
       readonly keep: number;
     };
-    if (format !== 1 || !versions.every(isRecord)) return undefined;
+    if (format !== 1 || !versions.every(isValidRecord)) return undefined;
     return { records: versions, keep: Number.isInteger(keep) && keep >= 1 && keep <= maxKept ? keep : undefined };
   } catch {
     return undefined;
@@ -63,7 +63,7 @@ export function retentionOf(
 
 const maxIndexBytes = 4 * 1024 * 1024;
 
-function isRecord({ entry, version, author, mzxid, rollbackOf }: HistoryRecord): boolean {
+function isValidRecord({ entry, version, author, mzxid, rollbackOf }: HistoryRecord): boolean {
   const isZxid = (zxid: unknown): boolean => zxid === undefined || (typeof zxid === "string" && /^-?\d+$/.test(zxid));
   const isAuthor = typeof author !== "object" || author === null;
   return entryNumber(entry) >= 0 && Number.isInteger(version) && isAuthor && isZxid(mzxid) && isZxid(rollbackOf);

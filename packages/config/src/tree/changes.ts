@@ -1,6 +1,7 @@
 import { DecodedSize, sizes } from "@quorate/core/internal";
-import { isEqual } from "../instances.ts";
-import { isObject, type TreeValue } from "./layers.ts";
+import { hasEqualState } from "../instances.ts";
+import { isRecord } from "../values.ts";
+import type { TreeValue } from "./layers.ts";
 
 /**
  * A change to one key of a tree's value. Nested objects are compared key by key; arrays and other values are compared
@@ -30,7 +31,7 @@ export function changesBetween(before: unknown, after: unknown): TreeChange[] {
     changes.push(Object.freeze(change));
   };
   const leaves = (type: "added" | "removed", value: unknown): void => {
-    const keys = isObject(value) ? Object.keys(value).sort() : [];
+    const keys = isRecord(value) ? Object.keys(value).sort() : [];
     if (keys.length === 0) {
       add(type === "added" ? { type, path: [...path], after: value } : { type, path: [...path], before: value });
     }
@@ -41,8 +42,8 @@ export function changesBetween(before: unknown, after: unknown): TreeChange[] {
     }
   };
   const compare = (old: unknown, next: unknown): void => {
-    if (!isObject(old) || !isObject(next)) {
-      if (!isEqual(old, next, "versions")) add({ type: "changed", path: [...path], before: old, after: next });
+    if (!isRecord(old) || !isRecord(next)) {
+      if (!hasEqualState(old, next, "versions")) add({ type: "changed", path: [...path], before: old, after: next });
       return;
     }
     const added = Object.keys(next).filter((key) => !Object.hasOwn(old, key));

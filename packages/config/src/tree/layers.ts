@@ -1,14 +1,7 @@
 import { type CachedNode } from "@quorate/core";
-import {
-  type DecodedSize,
-  type DecodeResult,
-  isPlainObject,
-  nodeName,
-  parentPath,
-  type ValueIssue,
-} from "@quorate/core/internal";
+import { type DecodedSize, type DecodeResult, nodeName, parentPath, type ValueIssue } from "@quorate/core/internal";
 import type { SnapshotNode } from "../live/snapshot.ts";
-import { define } from "../values.ts";
+import { define, isRecord } from "../values.ts";
 
 /** A subtree's value without a schema. */
 export type TreeValue = Readonly<Record<string, unknown>>;
@@ -56,7 +49,7 @@ export function layerValue(root: string, nodes: DecodedNodes, issues: ValueIssue
     const own = ownValue(path, keys);
     const below = children.get(path);
     if (below === undefined) return own;
-    if (own !== undefined && !isObject(own)) {
+    if (own !== undefined && !isRecord(own)) {
       issues.push({ path: keys, message: "has children, so its data must be an object or empty" });
       return undefined;
     }
@@ -77,7 +70,7 @@ export function layerValue(root: string, nodes: DecodedNodes, issues: ValueIssue
     return undefined;
   };
   const value = valueAt(root, []);
-  if (value === undefined || isObject(value)) return value;
+  if (value === undefined || isRecord(value)) return value;
   issues.push({ path: [], message: "must be an object" });
   return undefined;
 }
@@ -91,14 +84,10 @@ export function merged(layers: readonly unknown[]): unknown {
 }
 
 function overlaid(under: unknown, over: unknown): unknown {
-  if (!isObject(under) || !isObject(over)) return over === undefined ? under : over;
+  if (!isRecord(under) || !isRecord(over)) return over === undefined ? under : over;
   const result = { ...under };
   for (const [key, value] of Object.entries(over)) {
     define(result, key, overlaid(Object.hasOwn(under, key) ? under[key] : undefined, value));
   }
   return result;
-}
-
-export function isObject(value: unknown): value is Record<string, unknown> {
-  return typeof value === "object" && value !== null && isPlainObject(value);
 }

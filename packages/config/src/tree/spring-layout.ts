@@ -1,8 +1,8 @@
 import { type Logger } from "@quorate/core";
 import { assertDepth, DecodedSize, LimitError, parentPath, sizes, type ValueIssue } from "@quorate/core/internal";
-import { define } from "../values.ts";
+import { define, isRecord } from "../values.ts";
 import { changesBetween } from "./changes.ts";
-import { isObject, type Layer, type Layout, maxIssues, merged } from "./layers.ts";
+import { type Layer, type Layout, maxIssues, merged } from "./layers.ts";
 
 /** One key in one context. It has a value, keys below it, or both. */
 interface Key {
@@ -141,7 +141,7 @@ function childOf(parent: Key, { name, isIndex }: Part, size: DecodedSize): Key {
 function resolve(keys: readonly Key[], fallback: unknown, path: string[], findings: Findings): unknown {
   const highest = keys.at(-1) as Key;
   const parent = keys.findLast(({ children }) => children !== undefined);
-  if (parent === undefined ? isObject(fallback) : !isList(parent, keys, fallback)) {
+  if (parent === undefined ? isRecord(fallback) : !isList(parent, keys, fallback)) {
     // Spring keeps `db.host` whatever `db` is set to, and an object cannot hold both.
     for (const key of keys) ignoreValue(key, findings.ignored);
     return objectOf(keys, fallback, path, findings);
@@ -164,7 +164,7 @@ function objectOf(keys: readonly Key[], fallback: unknown, path: string[], findi
   const value = {};
   for (const name of new Set(keys.flatMap(({ children }) => [...(children?.keys() ?? [])]))) {
     const below = keys.flatMap(({ children }) => children?.get(name) ?? []);
-    const inner = isObject(fallback) && Object.hasOwn(fallback, name) ? fallback[name] : undefined;
+    const inner = isRecord(fallback) && Object.hasOwn(fallback, name) ? fallback[name] : undefined;
     path.push(name);
     define(value, name, resolve(below, inner, path, findings));
     path.pop();

@@ -131,6 +131,8 @@ function settledWithin(ms: number, work: Promise<unknown>, done: () => void): vo
 /**
  * Like `withDeadlineSignal()`, for a function that makes several calls. One timer covers them all, and `run`
  * receives the options to pass to them. Without a signal and a timeout, `run` is called directly, with no overhead.
+ *
+ * @param extension internal: only Quorate's locks pass it
  */
 export function withDeadline<T>(
   options: CallOptions,

@@ -5,6 +5,8 @@
  *
  * During the extension, a call sends requests but no longer waits for other contenders. Its signal aborts only when the
  * extension ends.
+ *
+ * @internal
  */
 export class TimeoutExtension {
   /** Whether the timeout starts the extension. Otherwise the timeout ends the call immediately. */

@@ -37,7 +37,8 @@ export class CallOrder {
     while (this.#calls.first !== turn) {
       options.signal?.throwIfAborted();
       if (peekState(client) !== "connected" || client.session.signal.aborted) {
-        // A read fails when the call's own first request would. Otherwise the calls' waits for a server would add up.
+        // In an outage, this read makes a queued call fail as early as its own first request would. Without it, each
+        // call would start to wait for a server only after its predecessor had failed.
         await catchNoAuth(client.exists(this.#path, options));
       }
       if (this.#calls.first === turn) return;

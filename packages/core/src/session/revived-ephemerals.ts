@@ -73,7 +73,7 @@ async function checkRecentlyDeleted(session: ResumedSession, isCurrent: () => bo
     paths.push(path);
   }
   let remaining = [...directories.keys()];
-  let history = remaining.length > directoriesPerStep ? await compareHistory(session) : "unknown";
+  let history = remaining.length > directoriesPerStep ? await detectRestore(session) : "unknown";
   const checkNext = async (count: number): Promise<void> => {
     const next = remaining.splice(-count);
     const found = await Promise.all(next.map((path) => findExisting(session, path, directories.get(path) ?? [])));
@@ -99,7 +99,7 @@ type History = "intact" | "restored" | "unknown";
  * Determines whether the servers still have the session's last deletion, and therefore all earlier ones. The deletion
  * has raised the `pzxid` of its directory, or of an ancestor once the directory is gone.
  */
-async function compareHistory(session: ResumedSession): Promise<History> {
+async function detectRestore(session: ResumedSession): Promise<History> {
   const { lastDeletion } = session.ephemerals;
   if (lastDeletion === undefined) return "unknown";
   return historyAt(session, (await nearestAncestor(session, lastDeletion.path))?.stat.pzxid);

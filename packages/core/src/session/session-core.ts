@@ -133,7 +133,7 @@ export class SessionCore implements Route, SessionLink {
     return this.hasConnection && !this.isOverdue;
   }
 
-  /** Like `connected`, but cheaper for a burst of requests. */
+  /** Like `connected`, but checks the deadline only once per millisecond, so it may notice its passing 1 ms late. */
   get canSend(): boolean {
     return this.hasConnection && (this.#deadline.reuseCheck() || !this.isOverdue);
   }

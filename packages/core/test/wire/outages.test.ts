@@ -13,8 +13,8 @@ async function countLost(outage: Outage, sessions: number): Promise<number> {
 
 const handshakesMs = [20, 500, 1_500];
 
-// The last column limits the losses among 20 sessions, for each handshake time. Unless a comment says otherwise, it is
-// what 03e80569 lost with the same seeds. That release makes no quick attempts.
+// The last column limits the losses among 20 sessions, for each handshake time. Quick attempts must not cost
+// sessions: except in the commented rows, the limit is what a client without them loses with the same seeds.
 it.each([
   ["standalone", "restart", "paused", 1000, [0, 0, 0]],
   ["standalone", "restart", "paused", 4000, [0, 0, 2]],

@@ -36,7 +36,7 @@ export function shards(): Command {
     const { client, out, signal } = run;
     if (watch !== true) return await show(run, path, await readOwnership(client, path, { signal }));
     out.note(`watching the shards of ${safeLine(path)}; press Ctrl-C to stop`);
-    return await out.withoutProgress(watchShares(run, watchOwnership(client, path, { signal })));
+    return await out.withoutProgress(printOwnershipChanges(run, watchOwnership(client, path, { signal })));
   });
 }
 
@@ -60,7 +60,7 @@ async function show(run: Connected, path: string, ownership: Ownership): Promise
 }
 
 /** Prints a line for each member whose shards have changed. */
-async function watchShares({ out }: Run, ownerships: AsyncIterable<Ownership>): Promise<void> {
+async function printOwnershipChanges({ out }: Run, ownerships: AsyncIterable<Ownership>): Promise<void> {
   let before: ReadonlyMap<string | undefined, readonly number[]> = new Map();
   for await (const ownership of ownerships) {
     const shares = sharesIn(ownership);

@@ -1,4 +1,5 @@
 import { arch, homedir, hostname, platform, release, tmpdir, userInfo } from "node:os";
+import { hex } from "@quorate/core/internal";
 import type { ServedClient } from "./connection/connection-host.ts";
 import type { DropReason, PacketCounts } from "./connection/statistics.ts";
 import type { ServerState } from "./server-state.ts";
@@ -179,10 +180,6 @@ function connectionLine({ remote, session, traffic }: ServedClient, detail: "bri
     "llat=0,minlat=0,avglat=0.0,maxlat=0",
   ];
   return `${start},${fields.join(",")})`;
-}
-
-function hex(sessionId: bigint): string {
-  return `0x${sessionId.toString(16)}`;
 }
 
 /** `wchs`. As in ZooKeeper, `wchs`, `wchc` and `wchp` report only data watches. */

@@ -1,3 +1,4 @@
+import { hex } from "@quorate/core/internal";
 import type { ServerState } from "./server-state.ts";
 
 /** Sessions, watches and ephemeral znodes that clients have left on a server. */
@@ -31,8 +32,4 @@ export function describeLeaks({ sessions, watches, ephemerals }: Leaks): string 
     ...(watches.length > 0 ? [`watches left: ${watches.map(entry).join(", ")}`] : []),
     ...(ephemerals.length > 0 ? [`ephemeral znodes left: ${ephemerals.map(entry).join(", ")}`] : []),
   ].join("\n");
-}
-
-export function hex(sessionId: bigint): string {
-  return `0x${sessionId.toString(16)}`;
 }

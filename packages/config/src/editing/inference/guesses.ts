@@ -3,10 +3,10 @@
  *
  * @module
  */
-import { isReference } from "../../values.ts";
+import { isRecord, isReference } from "../../values.ts";
 import type { Path } from "../editor.ts";
 import { UnknownFormError } from "../errors.ts";
-import { isRecord, member } from "../same.ts";
+import { member } from "../same.ts";
 import { identifiersOf, nameKeys, type Pairing, replacedItem, uniqueKeys } from "./list-items.ts";
 import { groupBy, hidesData, noSource, type Source, type Update } from "./sources.ts";
 

@@ -1,7 +1,7 @@
-import { isReference } from "../../values.ts";
+import { isRecord, isReference } from "../../values.ts";
 import type { Path } from "../editor.ts";
 import { UnknownFormError } from "../errors.ts";
-import { isRecord, member, partnersOf } from "../same.ts";
+import { member, partnersOf } from "../same.ts";
 import { groupBy, hidesData, type Source } from "./sources.ts";
 
 export const nameKeys: readonly string[] = ["id", "name"];

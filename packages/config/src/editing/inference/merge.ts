@@ -6,10 +6,10 @@ import {
   findDroppedEntries,
   type Invalid,
 } from "@quorate/core/internal";
-import { isReference, treeOf } from "../../values.ts";
+import { isRecord, isReference, treeOf } from "../../values.ts";
 import type { Path } from "../editor.ts";
 import { EditError, UnknownFormError } from "../errors.ts";
-import { isRecord, isSame, type Members, member } from "../same.ts";
+import { isSame, type Members, member } from "../same.ts";
 import { checkGuesses } from "./guesses.ts";
 import { continuedItems, type Pairing } from "./list-items.ts";
 import { noSource, type Source, type Update } from "./sources.ts";

@@ -5,8 +5,8 @@
  * @module
  */
 import { types } from "node:util";
-import { isReference } from "../../values.ts";
-import { isRecord, isSame, member } from "../same.ts";
+import { isRecord, isReference } from "../../values.ts";
+import { isSame, member } from "../same.ts";
 import type { Syntax } from "../syntax.ts";
 
 /** A part of a schema's output. */

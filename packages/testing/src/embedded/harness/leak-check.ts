@@ -1,6 +1,6 @@
-import { checkOptions, defineOptions, type OptionNames, realTimers } from "@quorate/core/internal";
+import { checkOptions, defineOptions, hex, type OptionNames, realTimers } from "@quorate/core/internal";
 import { QuorateError } from "@quorate/protocol";
-import { describeLeaks, hex, type Leaks } from "../leaks.ts";
+import { describeLeaks, type Leaks } from "../leaks.ts";
 
 /** Reports the sessions, watches and ephemeral znodes that are on the server now. */
 export type LeakSource = () => Leaks | Promise<Leaks>;
