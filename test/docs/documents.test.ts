@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { dirname, relative, resolve } from "node:path";
 import { ErrorCode } from "@quorate/protocol";
 import { expect, test } from "vitest";
-import { anchors, countWords, documents, externalLinks, links } from "./documents.ts";
+import { anchors, codeBlocks, countWords, documents, externalLinks, links } from "./documents.ts";
 
 test("every link to a file or heading in the repository resolves", () => {
   const leads = (from: string, file: string, anchor: string): boolean => {
@@ -46,6 +46,14 @@ test("every error code has a heading in the error reference", () => {
   const codes = new Set([...own, ...Object.keys(ErrorCode)].map((code) => code.toLowerCase()));
   const described = anchors(readFileSync("docs/reference/errors.md", "utf8"));
   expect([...codes].filter((code) => !described.includes(code))).toEqual([]);
+});
+
+// The project `docs` replaces this host with its own server, so running a sample does not show the mistake.
+test("no sample of a README connects to the placeholder host zk1", () => {
+  const samples = documents()
+    .filter(({ path }) => path.endsWith("README.md"))
+    .flatMap((document) => codeBlocks(document));
+  expect(samples.filter(({ code }) => /\bzk1\b/.test(code)).map(({ name }) => name)).toEqual([]);
 });
 
 test("Getting started quotes examples/exclusive-job in full", () => {

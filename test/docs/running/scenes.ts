@@ -287,9 +287,9 @@ export const scenes: Readonly<Record<string, Scene>> = {
     env: () => ({ OTEL_EXPORTER_PROMETHEUS_HOST: "127.0.0.1" }),
     shows: /^counted and timed\n$/,
   },
-  "docs/operating/production.md#tls": { tls: true },
-  "docs/operating/production.md#acls": { tls: true, env: (stage) => ({ ...trusted(stage), ZK_PASSWORD: "hush" }) },
-  "docs/operating/production.md#rotating-a-password": {
+  "docs/operating/security.md#tls": { tls: true },
+  "docs/operating/security.md#acls": { tls: true, env: (stage) => ({ ...trusted(stage), ZK_PASSWORD: "hush" }) },
+  "docs/operating/security.md#rotating-a-password": {
     env: () => ({ OLD_PASSWORD: "old", NEW_PASSWORD: "new" }),
     before: async ({ client }) => {
       await client.create("/orders", null, { acl: [digestAcl("orders", "old")] });
@@ -440,7 +440,7 @@ export const scenes: Readonly<Record<string, Scene>> = {
   "packages/registry/README.md#quorateregistry": { shows: /^http:\/\/10\.0\.0\.1:8080\/\n$/ },
   "packages/schedule/README.md#quorateschedule": { shows: /^\d+n\n\[ 'done' \]\n$/ },
   "packages/shards/README.md#quorateshards": { shows: /^0 \d+n\n/, isEndless: true },
-  "packages/sync/README.md#quoratesync": { meanwhile: fourMembers(1), shows: /^\[\]\n$/ },
+  "packages/sync/README.md#quoratesync": { shows: /^\[\]\n\[\]\n$/ },
   "docs/testing/simulation.md#in-a-test-runner": { by: [process.execPath, "--test"], shows: /^[#ℹ] pass 1$/m },
   "docs/testing/test-runners.md#vitest": { by: vitest, extension: ".spec.ts", shows: /1 passed/ },
   "docs/testing/test-runners.md#the-leak-check": { by: vitest, extension: ".spec.ts", shows: /1 passed/ },

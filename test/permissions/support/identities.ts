@@ -3,7 +3,7 @@ import { afterEach, beforeEach, inject, vi } from "vitest";
 import { ownPath } from "../../support/own-path.ts";
 
 /**
- * Two services that cannot read each other's znodes, as docs/operating/production.md recommends, and a directory that
+ * Two services that cannot read each other's znodes, as docs/operating/security.md recommends, and a directory that
  * both can use.
  */
 export interface Identities {
