@@ -24,6 +24,8 @@ function pausedHolders(driver: () => Driver) {
         const mutex = new Mutex(client, "/lock");
         for (;;) {
           await using lease = await mutex.acquire();
+          // A waiter handles its pending events before it acquires, but a holder acts directly on an old response.
+          await client.exists("/lock").catch(() => {});
           await holds.act(name, lease, { ms: 2_000 * Math.random() });
         }
       });
@@ -40,7 +42,7 @@ function pausedHolders(driver: () => Driver) {
 test("the simulation finds no violation if the deadline counts from the request", () =>
   simulate({ runs: 30 }, pausedHolders(wireDriver)));
 
-test("the simulation finds a deadline that counts from the response within 10 runs", async () => {
-  const failure = await foundWithin(10, pausedHolders(deadlineFromResponse));
+test("the simulation finds a deadline that counts from the response within 30 runs", async () => {
+  const failure = await foundWithin(30, pausedHolders(deadlineFromResponse));
   expect(failure?.message).toMatch(/^held concurrently/);
 });
