@@ -1,4 +1,4 @@
-import { isRecord } from "../values.ts";
+import { groupBy, isRecord } from "../values.ts";
 import { isSame } from "./same.ts";
 import { beginsLine, lineAfter, lineBegin, marginOf } from "./splices.ts";
 import type { Child, Span } from "./syntax.ts";
@@ -12,12 +12,7 @@ export function withMoves(before: readonly unknown[], after: readonly unknown[],
   const free = new Set(before.keys());
   const take = (from = -1): number | undefined => (free.delete(from) ? from : undefined);
   for (const from of unmoved) take(from);
-  const byValue = new Map<string, number[]>();
-  for (const from of [...free].toReversed()) {
-    const key = fingerprint(before[from]);
-    if (!byValue.has(key)) byValue.set(key, []);
-    byValue.get(key)?.push(from);
-  }
+  const byValue = groupBy([...free].toReversed(), (from) => fingerprint(before[from]));
   const unchanged = unmoved.map((from, i) => from ?? take(byValue.get(fingerprint(after[i]))?.pop()));
   return isSame(unchanged, unmoved) ? partners : unchanged.map((from, i) => from ?? take(partners[i]));
 }

@@ -3,12 +3,12 @@
  *
  * @module
  */
-import { isRecord, isReference } from "../../values.ts";
+import { groupBy, isRecord, isReference } from "../../values.ts";
 import type { Path } from "../editor.ts";
 import { UnknownFormError } from "../errors.ts";
 import { member } from "../same.ts";
 import { identifiersOf, nameKeys, type Pairing, replacedItem, uniqueKeys } from "./list-items.ts";
-import { groupBy, hidesData, noSource, type Source, type Update } from "./sources.ts";
+import { hidesData, noSource, type Source, type Update } from "./sources.ts";
 
 const sharedObject = "is in two places, and it or the object that it replaces has stripped keys";
 

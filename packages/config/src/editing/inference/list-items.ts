@@ -1,8 +1,8 @@
-import { isRecord, isReference } from "../../values.ts";
+import { groupBy, isRecord, isReference } from "../../values.ts";
 import type { Path } from "../editor.ts";
 import { UnknownFormError } from "../errors.ts";
 import { member, partnersOf } from "../same.ts";
-import { groupBy, hidesData, type Source } from "./sources.ts";
+import { hidesData, type Source } from "./sources.ts";
 
 export const nameKeys: readonly string[] = ["id", "name"];
 

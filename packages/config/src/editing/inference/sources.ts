@@ -5,7 +5,7 @@
  * @module
  */
 import { types } from "node:util";
-import { isRecord, isReference } from "../../values.ts";
+import { groupBy, isRecord, isReference } from "../../values.ts";
 import { isSame, member } from "../same.ts";
 import type { Syntax } from "../syntax.ts";
 
@@ -83,15 +83,6 @@ function itemOrigins(stored: readonly unknown[], output: readonly unknown[]): Om
 function normalizedScalar(item: unknown, key: string | undefined): string {
   const value = key === undefined ? item : member(item, key);
   return isReference(value) && !(value instanceof URL) ? "" : String(value).trim().toLowerCase().replace(/\/$/, "");
-}
-
-export function groupBy<Item>(items: Iterable<Item>, keyOf: (item: Item) => unknown): Map<unknown, Item[]> {
-  const groups = new Map<unknown, Item[]>();
-  for (const item of items) {
-    const key = keyOf(item);
-    if (groups.get(key)?.push(item) === undefined) groups.set(key, [item]);
-  }
-  return groups;
 }
 
 /**
