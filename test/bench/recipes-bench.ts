@@ -11,7 +11,7 @@
  * everything, by a whole name or a part of one. `--warm-up` multiplies the length of the warm-up: raise it if a table
  * says "not warm".
  *
- *     npm run bench:recipes [-- --rounds 3] [--warm-up 1] [--all] [--only <name>]... [--without <library>]...
+ *     npm run bench:recipes [-- --rounds 7] [--warm-up 1] [--all] [--only <name>]... [--without <library>]...
  */
 import { writeFile } from "node:fs/promises";
 import { env } from "node:process";
@@ -32,7 +32,7 @@ import { measureWaiters, waiterTable } from "./recipes/waiters.ts";
 
 const { values } = parseArgs({
   options: {
-    rounds: { type: "string", default: "3" },
+    rounds: { type: "string", default: "7" },
     "warm-up": { type: "string", default: "1" },
     all: { type: "boolean", default: false },
     only: { type: "string", multiple: true },

@@ -1,3 +1,4 @@
+import java.lang.management.ManagementFactory;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.Future;
@@ -17,6 +18,7 @@ final class CuratorOverload {
     private final int rampMs;
     private final int endMs;
     private final long start;
+    private final long jit = ManagementFactory.getCompilationMXBean().getTotalCompilationTime();
 
     CuratorOverload(String servers, String path, int clients, int limit, int workMs, int rampMs, int endMs) {
         for (int index = 0; index < clients; index++) locks.add(lock(CuratorHost.client(servers, index), path, limit));
@@ -60,7 +62,8 @@ final class CuratorOverload {
     }
 
     private String rate() {
-        return "{\"holdsPerSecond\":" + holds.get() * 1000.0 / (endMs - rampMs) + "}";
+        double jitShare = (ManagementFactory.getCompilationMXBean().getTotalCompilationTime() - jit) / elapsedMs();
+        return "{\"holdsPerSecond\":" + holds.get() * 1000.0 / (endMs - rampMs) + ",\"jitShare\":" + jitShare + "}";
     }
 
     private interface Lock {

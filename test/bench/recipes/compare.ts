@@ -1,11 +1,11 @@
 import { type Client, connect } from "@quorate/core";
 import { markdownTable } from "markdown-table";
-import { formatFigure, measure, medianOf, median as medianValue, type Sample } from "../measure.ts";
+import { formatFigure, measure, medianOf, type Sample } from "../measure.ts";
 import { entryOf } from "./entry.ts";
 import type { Host } from "./host.ts";
 import { HostPool, type LibraryName, nodeHost } from "./hosts.ts";
 import type { Scenario, Target } from "./scenarios.ts";
-import { warmJitShare, warmUpClient, warmUpScenario } from "./warm-up.ts";
+import { formatJitShare, warmRounds, warmUpClient, warmUpScenario } from "./warm-up.ts";
 
 export interface Result {
   readonly scenario: string;
@@ -96,7 +96,16 @@ async function measureFloor(servers: string, base: string): Promise<Floor> {
 }
 
 async function compareOne(
-  { name, command, numbers, numbersOf, rivals = ["curator", "kazoo"], hasFloor, instances = 0 }: Scenario,
+  {
+    name,
+    command,
+    numbers,
+    numbersOf,
+    rivals = ["curator", "kazoo"],
+    hasFloor,
+    instances = 0,
+    lockDirectories = 0,
+  }: Scenario,
   { servers, rounds, base, warmUp = 1, isCompared = () => true, serversOf }: CompareOptions,
   client: Client,
   pool: HostPool,
@@ -107,19 +116,31 @@ async function compareOne(
     warmUpClient(host, servers, base, warmUp),
   );
   const directoryOf = (host: Host): string => `${base}/${`${host.name} ${name}`.replaceAll(/\W+/g, "-")}`;
-  const run = (host: Host<LibraryName>): Promise<Sample> =>
-    host.measure(command, serversOf?.[host.name] ?? target, directoryOf(host), numbersOf?.[host.name] ?? numbers);
+  let runs = 0;
+  const run = async (host: Host<LibraryName>): Promise<Sample> => {
+    const measureIn = (directory: string): Promise<Sample> =>
+      host.measure(command, serversOf?.[host.name] ?? target, directory, numbersOf?.[host.name] ?? numbers);
+    if (lockDirectories !== "new") return measureIn(directoryOf(host));
+    const { path } = await client.create(`${directoryOf(host)}/${runs++}`);
+    const sample = await measureIn(path);
+    // Otherwise Quorate or the servers would delete the empty containers during another library's round.
+    await client.delete(path, { recursive: true });
+    return sample;
+  };
   for (const directory of hosts.map(directoryOf)) {
     await client.create(`${directory}/orders`, null, { parents: true });
     await measure(instances, 100, (index) => client.create(`${directory}/orders/${index}`, entryOf(index)));
+    if (lockDirectories !== "new")
+      await measure(lockDirectories, 100, (index) => client.create(`${directory}/lock-${index}`));
   }
   // Consumer processes start cold.
-  const factor = command === "distributed" ? 12 * warmUp : warmUp;
-  for (const host of hosts) await warmUpScenario(() => run(host), host.name === "curator" ? factor : factor / 3);
-  const samples = hosts.map((): Sample[] => []);
-  for (let round = 0; round < rounds; round++) {
-    for (const [index, host] of hosts.entries()) samples[index]?.push(await run(host));
-  }
+  const factor = command === "distributed" ? 15 * warmUp : warmUp;
+  for (const host of hosts) await warmUpScenario(() => run(host), factor);
+  const samples = await warmRounds(
+    hosts.map((host) => () => run(host)),
+    rounds,
+    warmUp,
+  );
   const floor = await measureFloor(target, base);
   return hosts.map((host, index) => {
     const own = samples[index] ?? [];
@@ -158,10 +179,9 @@ export function verdictsOf(scenarios: readonly Scenario[], results: readonly Res
 /** The spread of the rounds, and the conditions under which they ran. */
 function conditionsOf({ library, samples, floor }: Result): string[] {
   const rates = samples.map(({ opsPerSecond }) => opsPerSecond);
-  const jit = medianValue(samples.map(({ jitShare = 0 }) => jitShare));
   return [
     `${formatFigure(Math.min(...rates))} to ${formatFigure(Math.max(...rates))}`,
-    library === "curator" ? `${(100 * jit).toFixed(0)}%${jit > warmJitShare ? ", not warm" : ""}` : "",
+    formatJitShare(samples),
     ...[floor.roundTripMs, floor.createAndDeleteMs].map((ms) => (library === "quorate" ? formatFigure(ms) : "")),
   ];
 }

@@ -3,10 +3,10 @@ import { FaultProxy } from "@quorate/testing";
 import { markdownTable } from "markdown-table";
 import { formatFigure, measure } from "../measure.ts";
 import { type LibraryName, startHosts } from "./hosts.ts";
-import { warmUpClient } from "./warm-up.ts";
+import { formatJitShare, type JitSample, warmRounds, warmUpClient } from "./warm-up.ts";
 
 /** A host's result for `closedLoop` and `openLoop`. */
-export interface HoldRate {
+export interface HoldRate extends JitSample {
   readonly holdsPerSecond: number;
 }
 
@@ -19,6 +19,8 @@ export interface Overloaded {
   readonly capacity: number;
   /** Holds per second at each of `loads`. */
   readonly rates: readonly number[];
+  /** The measurement of this row in which a JVM compiled the most. */
+  readonly leastWarm: JitSample;
 }
 
 /** The calls per second, as multiples of the library's own capacity. */
@@ -68,15 +70,20 @@ export async function measureOverload({
         for (const host of hosts.all) {
           const path = `${base}/${host.name}-${lock}-${addedMs}`;
           const workload = [clients, limit, workMs];
-          const rateOf = async (command: string, ...numbers: number[]): Promise<number> =>
-            (await host.ask<HoldRate>(command, delayed, path, ...numbers)).holdsPerSecond;
+          let leastWarm: JitSample = {};
+          const rateOf = async (command: string, ...numbers: number[]): Promise<number> => {
+            const run = (): Promise<HoldRate> => host.ask(command, delayed, path, ...numbers);
+            const [[rate]] = (await warmRounds([run], 1, warmUp)) as [[HoldRate]];
+            if ((rate.jitShare ?? 0) >= (leastWarm.jitShare ?? 0)) leastWarm = rate;
+            return rate.holdsPerSecond;
+          };
           const capacity = await rateOf("closedLoop", lanes, ...workload, ...closedWindowMs);
           const rates: number[] = [];
           for (const load of loads) {
             const intervalUs = Math.round(1e6 / (load * capacity));
             rates.push(await rateOf("openLoop", intervalUs, timeoutMs, ...workload, ...openWindowMs));
           }
-          results.push({ lock, library: host.name, roundTripMs, capacity, rates });
+          results.push({ lock, library: host.name, roundTripMs, capacity, rates, leastWarm });
         }
       }
     }
@@ -88,12 +95,13 @@ export async function measureOverload({
 }
 
 export function overloadTable(results: readonly Overloaded[]): string {
-  const rows = results.map(({ lock, library, roundTripMs, capacity, rates }) => [
+  const rows = results.map(({ lock, library, roundTripMs, capacity, rates, leastWarm }) => [
     lock,
     library,
     roundTripMs.toFixed(1),
     formatFigure(capacity),
     ...rates.map((rate) => `${Math.round((100 * rate) / capacity)}%`),
+    formatJitShare([leastWarm]),
   ]);
   const head = [
     "Overload",
@@ -101,6 +109,7 @@ export function overloadTable(results: readonly Overloaded[]): string {
     "Round trip, ms",
     "Capacity, holds/s",
     ...loads.map((load) => `At ${load} times`),
+    "JIT busy",
   ];
   return markdownTable([head, ...rows], { align: head.map((_, index) => (index < 2 ? "l" : "r")) });
 }

@@ -21,6 +21,11 @@ export interface Scenario {
   readonly rivals?: readonly LibraryName[];
   /** The number of registered instances. */
   readonly instances?: number;
+  /**
+   * For many locks: the number of directories that exist as persistent znodes, or "new" if each round has new paths.
+   * Without it, a round's rate would depend on how many containers were deleted since the previous round.
+   */
+  readonly lockDirectories?: number | "new";
   /** The latency that a proxy adds to each round trip. */
   readonly delayMs?: number;
   /** Whether a bare socket also runs the scenario, as a lower bound for any client. */
@@ -111,15 +116,18 @@ function durable(name: string, load: Cycles): Scenario {
   return { name: `fsync, ${name}`, ...cycles(load), numbersOf, rivals: ["redlock", "etcd3", "pg"], targets: [] };
 }
 
+const manyLocks: Cycles = { clients: 1, locks: 1000, inFlight: 100, count: 1000 };
+
 /** These run on the servers of `durable-servers.ts`. */
 export const durableScenarios: readonly Scenario[] = [
   durable("lock, 1 client", { clients: 1, locks: 1, inFlight: 1, count: 300 }),
   durable("lock, 10 clients contending", { clients: 10, locks: 1, inFlight: 10, count: 200 }),
-  durable("1,000 locks, 1 client, 100 in flight", { clients: 1, locks: 1000, inFlight: 100, count: 1000 }),
+  { ...durable("1,000 locks, 1 client, 100 in flight", manyLocks), lockDirectories: manyLocks.locks },
+  { ...durable("1,000 new locks, 1 client, 100 in flight", manyLocks), lockDirectories: "new" },
 ];
 
 /** The scenario on loopback, and with a round trip that is 2 ms longer. */
-function nearAndFar(near: Scenario, far: Partial<Scenario>): Scenario[] {
+function nearAndFar(near: Scenario, far?: Partial<Scenario>): Scenario[] {
   return [near, { ...near, name: `${near.name}, 2 ms away`, delayMs: 2, ...far }];
 }
 
@@ -127,7 +135,7 @@ export const scenarios: readonly Scenario[] = [
   ...nearAndFar(
     {
       name: "lock, 1 client",
-      ...cycles({ clients: 1, locks: 1, inFlight: 1, count: 500 }),
+      ...cycles({ clients: 1, locks: 1, inFlight: 1, count: 300 }),
       hasFloor: true,
       targets: [
         { figure: "rate", library: "curator", ratio: 1.2 },
@@ -142,7 +150,7 @@ export const scenarios: readonly Scenario[] = [
   ...nearAndFar(
     {
       name: "lock, 10 clients contending",
-      ...cycles({ clients: 10, locks: 1, inFlight: 10, count: 600 }),
+      ...cycles({ clients: 10, locks: 1, inFlight: 10, count: 400 }),
       targets: [{ figure: "rate", library: "curator", ratio: 1.1 }],
     },
     {
@@ -171,6 +179,7 @@ export const scenarios: readonly Scenario[] = [
     {
       name: "lock, 1 client, 50 tasks, with hand-offs",
       ...cycles({ clients: 1, locks: 1, inFlight: 50, count: 300, handOffs: 32 }),
+      numbersOf: { curator: cycles({ clients: 1, locks: 1, inFlight: 50, count: 150 }).numbers },
       targets: [{ figure: "rate", library: "curator", ratio: 20 }],
     },
     { targets: [] },
@@ -178,7 +187,8 @@ export const scenarios: readonly Scenario[] = [
   ...nearAndFar(
     {
       name: "1,000 locks, 1 client, 100 in flight",
-      ...cycles({ clients: 1, locks: 1000, inFlight: 100, count: 1000 }),
+      ...cycles(manyLocks),
+      lockDirectories: manyLocks.locks,
       targets: [
         { figure: "rate", library: "curator", ratio: 3 },
         { figure: "rate", library: "kazoo", ratio: 3 },
@@ -186,6 +196,12 @@ export const scenarios: readonly Scenario[] = [
     },
     { targets: [] },
   ),
+  ...nearAndFar({
+    name: "1,000 new locks, 1 client, 100 in flight",
+    ...cycles(manyLocks),
+    lockDirectories: "new",
+    targets: [],
+  }),
   {
     name: "latch, resign to next term",
     command: "handOvers",
@@ -247,7 +263,7 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     name: "queue, 1 item at a time",
-    ...queued({ producers: 1, consumers: 1, inFlight: 1, count: 300, isLeased: true }),
+    ...queued({ producers: 1, consumers: 1, inFlight: 1, count: 150, isLeased: true }),
     targets: noSlowerThanCurator,
   },
   {

@@ -1,13 +1,15 @@
-import type { Sample } from "../measure.ts";
+import { median, type Sample } from "../measure.ts";
 import type { Host } from "./host.ts";
 
+export type JitSample = Pick<Sample, "jitShare">;
+
 /** A JVM counts as warm while its JIT compilers are busy for at most this share of the time. */
-export const warmJitShare = 0.05;
+const warmJitShare = 0.05;
 
 /** Curator's CPU time for each operation keeps falling for about this many operations. */
 const clientOperations = 30_000;
-const scenarioMs = 5000;
-const maxScenarioMs = 40_000;
+const scenarioMs = 4000;
+const maxExtraRoundsMs = 120_000;
 
 /** Warms up the code that all scenarios share. 40 callers on 20 locks do that much sooner than one wait queue. */
 export async function warmUpClient(host: Host, servers: string, base: string, factor: number): Promise<void> {
@@ -16,12 +18,43 @@ export async function warmUpClient(host: Host, servers: string, base: string, fa
   await host.measure("cycles", servers, `${base}/warm-up-${host.name}`, [10, 20, 40, count, 0]);
 }
 
-/** Repeats a scenario's round for a fixed time, and then until a JVM has had two warm rounds in a row. */
-export async function warmUpScenario(round: () => Promise<Sample>, factor: number): Promise<void> {
-  const start = performance.now();
-  let roundsToWarm = 0;
-  do {
-    const { jitShare = 0 } = await round();
-    roundsToWarm = jitShare > warmJitShare ? 2 : roundsToWarm - 1;
-  } while (performance.now() - start < (roundsToWarm > 0 ? maxScenarioMs : scenarioMs) * factor);
+/** Repeats a scenario's round for a fixed time. */
+export async function warmUpScenario(round: () => Promise<unknown>, factor: number): Promise<void> {
+  const end = performance.now() + scenarioMs * factor;
+  do await round();
+  while (performance.now() < end);
+}
+
+/**
+ * Runs the libraries in alternating rounds. A JVM compiles in bursts, so a quiet warm-up proves little: while a JVM is
+ * not warm in the measured rounds themselves, a new round replaces the oldest, for a limited time.
+ *
+ * @returns the last `rounds` samples of each library
+ */
+export async function warmRounds<Result extends JitSample>(
+  libraries: readonly (() => Promise<Result>)[],
+  rounds: number,
+  factor: number,
+): Promise<Result[][]> {
+  const samples: Result[][] = [];
+  const addRound = async (): Promise<void> => {
+    for (const [index, run] of libraries.entries()) {
+      samples[index] = [...(samples[index] ?? []), await run()].slice(-rounds);
+    }
+  };
+  for (let round = 0; round < rounds; round++) await addRound();
+  const end = performance.now() + maxExtraRoundsMs * factor;
+  while (samples.some((own) => jitShareOf(own) > warmJitShare) && performance.now() < end) await addRound();
+  return samples;
+}
+
+/** The cell of a table's "JIT busy" column. It is empty for a library without a JVM. */
+export function formatJitShare(samples: readonly JitSample[]): string {
+  if (samples[0]?.jitShare === undefined) return "";
+  const share = jitShareOf(samples);
+  return `${(100 * share).toFixed(0)}%${share > warmJitShare ? ", not warm" : ""}`;
+}
+
+function jitShareOf(samples: readonly JitSample[]): number {
+  return median(samples.map(({ jitShare = 0 }) => jitShare));
 }
