@@ -40,6 +40,8 @@ const { values } = parseArgs({
   },
 });
 const rounds = Number(values.rounds);
+if (!Number.isInteger(rounds) || rounds < 1)
+  throw new Error(`--rounds must be a positive integer, got ${values.rounds}`);
 const warmUp = Number(values["warm-up"]);
 if (!(warmUp >= 0)) throw new Error(`--warm-up must be a number of at least 0, got ${values["warm-up"]}`);
 const short = scenarios.filter(({ command }) => command !== "distributed").map(({ name }) => name);

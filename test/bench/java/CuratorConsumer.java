@@ -12,10 +12,10 @@ import org.apache.curator.framework.CuratorFramework;
 import org.apache.curator.framework.recipes.queue.DistributedQueue;
 import org.apache.curator.framework.recipes.queue.QueueBuilder;
 
-/** A child process that consumes a DistributedQueue: see ../recipes/consumer-process.ts for the protocol. */
+/** A child process that consumes a DistributedQueue: see ../recipes/consumer-process.ts for the protocol. Its "cpu" line also has the JIT time. */
 public final class CuratorConsumer {
     volatile IntConsumer onItem = item -> {};
-    private final BlockingQueue<Double> cpuTimesMs = new LinkedBlockingQueue<>();
+    private final BlockingQueue<CuratorHost.Usage> usages = new LinkedBlockingQueue<>();
     private final PrintStream input;
 
     /** Starts the process, with the flags of this one. */
@@ -27,7 +27,8 @@ public final class CuratorConsumer {
         input = new PrintStream(child.getOutputStream(), true);
         CuratorHost.THREADS.execute(() -> {
             new BufferedReader(new InputStreamReader(child.getInputStream())).lines().forEach(line -> {
-                if (line.startsWith("cpu ")) cpuTimesMs.add(Double.parseDouble(line.substring("cpu ".length())));
+                String[] words = line.split(" ");
+                if (words[0].equals("cpu")) usages.add(new CuratorHost.Usage(Double.parseDouble(words[1]), Long.parseLong(words[2])));
                 else onItem.accept(Integer.parseInt(line));
             });
             System.err.println("a consumer process ended");
@@ -35,10 +36,10 @@ public final class CuratorConsumer {
         });
     }
 
-    /** The process's CPU time so far. The first call also waits until the process is connected. */
-    double cpuMs() throws InterruptedException {
+    /** The process's usage so far. The first call also waits until the process is connected. */
+    CuratorHost.Usage usage() throws InterruptedException {
         input.println();
-        return cpuTimesMs.take();
+        return usages.take();
     }
 
     public static void main(String[] arguments) throws Exception {
@@ -49,7 +50,10 @@ public final class CuratorConsumer {
         DistributedQueue<Integer> queue = builder.buildQueue();
         queue.start();
         BufferedReader input = new BufferedReader(new InputStreamReader(System.in));
-        while (input.readLine() != null) System.out.println("cpu " + CuratorHost.SYSTEM.getProcessCpuTime() / 1e6);
+        while (input.readLine() != null) {
+            CuratorHost.Usage usage = CuratorHost.Usage.current();
+            System.out.println("cpu " + usage.cpuMs() + " " + usage.jitMs());
+        }
         queue.close();
         client.close();
         System.exit(0);

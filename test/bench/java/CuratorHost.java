@@ -173,23 +173,38 @@ public final class CuratorHost {
         for (Future<Void> done : THREADS.invokeAll(work)) done.get();
     }
 
-    /** Measures elapsed time, the process's CPU time and the time of its JIT compilers. */
+    /** The CPU time of a JVM, and the time of its JIT compilers. */
+    record Usage(double cpuMs, long jitMs) {
+        static final Usage NONE = new Usage(0, 0);
+
+        static Usage current() {
+            return new Usage(SYSTEM.getProcessCpuTime() / 1e6, ManagementFactory.getCompilationMXBean().getTotalCompilationTime());
+        }
+
+        Usage plus(Usage other) {
+            return new Usage(cpuMs + other.cpuMs, jitMs + other.jitMs);
+        }
+
+        Usage minus(Usage other) {
+            return new Usage(cpuMs - other.cpuMs, jitMs - other.jitMs);
+        }
+    }
+
+    /** Measures elapsed time and the process's usage. */
     static final class Stopwatch {
-        private final long jit = ManagementFactory.getCompilationMXBean().getTotalCompilationTime();
-        private final long cpu = SYSTEM.getProcessCpuTime();
+        private final Usage before = Usage.current();
         private final long start = System.nanoTime();
 
         String measured(long[] latenciesNs) throws Exception {
-            return measured(latenciesNs, () -> 0.0);
+            return measured(latenciesNs, () -> Usage.NONE);
         }
 
-        /** Adds the CPU time of other processes, which is read after the clock has stopped. */
-        String measured(long[] latenciesNs, Callable<Double> otherCpuMs) throws Exception {
+        /** Adds the usage of other processes, which is read after the clock has stopped. */
+        String measured(long[] latenciesNs, Callable<Usage> others) throws Exception {
             double elapsedMs = (System.nanoTime() - start) / 1e6;
-            long jitMs = ManagementFactory.getCompilationMXBean().getTotalCompilationTime() - jit;
-            double cpuMs = (SYSTEM.getProcessCpuTime() - cpu) / 1e6 + otherCpuMs.call();
+            Usage usage = Usage.current().minus(before).plus(others.call());
             String latencies = Arrays.stream(latenciesNs).mapToObj(ns -> String.valueOf(ns / 1000)).collect(Collectors.joining(","));
-            return "{\"elapsedMs\":" + elapsedMs + ",\"cpuMs\":" + cpuMs + ",\"jitMs\":" + jitMs + ",\"latenciesUs\":[" + latencies + "]}";
+            return "{\"elapsedMs\":" + elapsedMs + ",\"cpuMs\":" + usage.cpuMs() + ",\"jitMs\":" + usage.jitMs() + ",\"latenciesUs\":[" + latencies + "]}";
         }
     }
 }

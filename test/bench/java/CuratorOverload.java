@@ -1,4 +1,3 @@
-import java.lang.management.ManagementFactory;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.Future;
@@ -18,7 +17,7 @@ final class CuratorOverload {
     private final int rampMs;
     private final int endMs;
     private final long start;
-    private final long jit = ManagementFactory.getCompilationMXBean().getTotalCompilationTime();
+    private final CuratorHost.Usage before = CuratorHost.Usage.current();
 
     CuratorOverload(String servers, String path, int clients, int limit, int workMs, int rampMs, int endMs) {
         for (int index = 0; index < clients; index++) locks.add(lock(CuratorHost.client(servers, index), path, limit));
@@ -62,7 +61,7 @@ final class CuratorOverload {
     }
 
     private String rate() {
-        double jitShare = (ManagementFactory.getCompilationMXBean().getTotalCompilationTime() - jit) / elapsedMs();
+        double jitShare = CuratorHost.Usage.current().minus(before).jitMs() / elapsedMs();
         return "{\"holdsPerSecond\":" + holds.get() * 1000.0 / (endMs - rampMs) + ",\"jitShare\":" + jitShare + "}";
     }
 

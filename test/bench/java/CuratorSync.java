@@ -101,18 +101,18 @@ final class CuratorSync {
             queues.add(leased(CuratorHost.client(servers, index), path, null).buildQueue());
             queues.get(index).start();
         }
-        double before = consumersCpuMs();
+        CuratorHost.Usage before = consumersUsage();
         Thread.sleep(100);
         CuratorHost.Stopwatch watch = new CuratorHost.Stopwatch();
         items.send(queues.stream().<Putting>map(queue -> queue::put).toList(), lanes);
-        String result = watch.measured(items.latencies, () -> consumersCpuMs() - before);
+        String result = watch.measured(items.latencies, () -> consumersUsage().minus(before));
         for (DistributedQueue<Integer> queue : queues) queue.close();
         return result;
     }
 
-    private static double consumersCpuMs() throws Exception {
-        double sum = 0;
-        for (CuratorConsumer consumer : CONSUMERS) sum += consumer.cpuMs();
+    private static CuratorHost.Usage consumersUsage() throws Exception {
+        CuratorHost.Usage sum = CuratorHost.Usage.NONE;
+        for (CuratorConsumer consumer : CONSUMERS) sum = sum.plus(consumer.usage());
         return sum;
     }
 

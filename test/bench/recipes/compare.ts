@@ -121,7 +121,8 @@ async function compareOne(
     const measureIn = (directory: string): Promise<Sample> =>
       host.measure(command, serversOf?.[host.name] ?? target, directory, numbersOf?.[host.name] ?? numbers);
     if (lockDirectories !== "new") return measureIn(directoryOf(host));
-    const { path } = await client.create(`${directoryOf(host)}/${runs++}`);
+    // A sibling, because the cost of a new directory grows with its depth.
+    const { path } = await client.create(`${directoryOf(host)}-${runs++}`);
     const sample = await measureIn(path);
     // Otherwise Quorate or the servers would delete the empty containers during another library's round.
     await client.delete(path, { recursive: true });

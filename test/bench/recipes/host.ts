@@ -8,7 +8,7 @@ export interface Measured {
   readonly elapsedMs: number;
   /** User and system time of the whole process, and of its consumer processes. */
   readonly cpuMs: number;
-  /** The time of a JVM's JIT compilers, without those of its consumer processes. */
+  /** The time of a JVM's JIT compilers, including those of its consumer processes. */
   readonly jitMs?: number;
   /** The latency of each operation. */
   readonly latenciesUs: readonly number[];
