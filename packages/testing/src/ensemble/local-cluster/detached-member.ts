@@ -14,6 +14,12 @@ const killTimeoutMs = 5000;
 const portTimeoutMs = 2000;
 const logLines = 40;
 
+/**
+ * The pid files of this process's running children, by pid. A command line cannot identify a child that is starting: on
+ * Linux it is empty during an exec, which can outlast the "spawn" event, and which a wrapper script for Java repeats.
+ */
+const children = new Map<number | undefined, string>();
+
 /** A member that runs as a detached process. Other processes find it through its pid file. */
 export class DetachedMember implements BackendMember {
   readonly #id: number;
@@ -40,6 +46,7 @@ export class DetachedMember implements BackendMember {
   /** Undefined while the member does not run. */
   async pid(): Promise<number | undefined> {
     const pid = Number(await readFile(this.#pidFile, "utf8").catch(() => ""));
+    if (children.get(pid) === this.#pidFile) return pid;
     // The system reuses the pids of exited processes.
     return pid > 0 && (await commandLineOf(pid)).includes(this.#command.args.at(-1) ?? "") ? pid : undefined;
   }
@@ -60,6 +67,8 @@ export class DetachedMember implements BackendMember {
       child.once("spawn", resolve);
       child.once("error", (cause) => reject(new EnsembleError(`member ${this.#id}: ${cause.message}`, { cause })));
     });
+    children.set(child.pid, this.#pidFile);
+    child.once("exit", () => children.delete(child.pid));
     child.unref();
     await writeFile(this.#pidFile, `${child.pid}\n`);
   }
