@@ -40,7 +40,7 @@ const up = (...more: string[]): string[] => [
   "--dir",
   dir,
   "--port",
-  "23100",
+  "31100",
   "--provider",
   provider === "process" ? "process" : "docker",
   ...more,
@@ -100,7 +100,7 @@ test("ensemble stop, start and restart keep the data until ensemble down", async
 test.skipIf(!(await providersHere()).includes("process"))(
   "only one concurrent setup of a directory succeeds, and ensemble start prints the cause of a failure last",
   async () => {
-    const options = { nodes: 1, provider: "process", firstPort: 23_180 } as const;
+    const options = { nodes: 1, provider: "process", firstPort: 31_180 } as const;
     const setUp = await Promise.allSettled([1, 2].map(() => LocalCluster.create(dir, options)));
     const rejected = setUp.flatMap((result) => (result.status === "rejected" ? [result.reason] : []));
     expect(rejected).toEqual([expect.objectContaining({ code: "ENSEMBLE" })]);
@@ -133,12 +133,12 @@ test.skipIf(provider === "process" || !(await providersHere()).includes("process
   async () => {
     await using closedPort = await refusingPort();
     const image = `${closedPort.connectString}/zookeeper:1`;
-    const one = ["ensemble", "up", "--dir", dir, "--port", "23190", "--nodes", "1", "--image", image];
+    const one = ["ensemble", "up", "--dir", dir, "--port", "31190", "--nodes", "1", "--image", image];
     const { status, stdout, stderr } = await quorate(one);
     expect(stderr).toMatch(
       new RegExp(`warning: Docker cannot pull the image ${image} .*: using Java processes instead\n`),
     );
-    expect([status, stdout]).toEqual([0, expect.stringContaining("quorum: yes")]);
+    expect([status, stdout], stderr).toEqual([0, expect.stringContaining("quorum: yes")]);
     const named = await quorate([...one.with(3, join(directory, "named")), "--provider", "docker"]);
     expect(named).toMatchObject({ status: 8, stderr: expect.stringContaining(`docker pull ${image}`) });
   },

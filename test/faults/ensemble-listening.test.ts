@@ -50,7 +50,7 @@ test.each(providers)("LocalCluster members listen only on loopback, provider %s"
   const mark = `${process.pid}-local-cluster`;
   try {
     const labels = { "org.quorate.listening": mark };
-    const ensemble = await LocalCluster.create(directory, { provider, nodes: 2, firstPort: 23_400, labels });
+    const ensemble = await LocalCluster.create(directory, { provider, nodes: 2, firstPort: 31_400, labels });
     const ids = ensemble.members.map(({ id }) => id);
     await Promise.all(ids.map((id) => ensemble.start(id)));
     await ensemble.ready();

@@ -38,7 +38,7 @@ describe.skipIf(provider === "process")("LocalCluster in Docker", () => {
       vi.unstubAllEnvs();
       await dockerode.getImage(`${repo}:1`).remove();
     });
-    expect((await startMember({ image: "only-prefixed:1", firstPort: 23_500 })).Image).toBe(`${repo}:1`);
+    expect((await startMember({ image: "only-prefixed:1", firstPort: 31_500 })).Image).toBe(`${repo}:1`);
   });
 
   test("runs the server as the container's root if the daemon reports that it is rootless", async ({ skip }) => {
@@ -49,7 +49,7 @@ describe.skipIf(provider === "process")("LocalCluster in Docker", () => {
     const { dockerode } = (await getContainerRuntimeClient()).container;
     const info = vi.spyOn(dockerode, "info").mockResolvedValue({ ["SecurityOptions"]: ["name=rootless"] });
     onTestFinished(() => info.mockRestore());
-    const config = await startMember({ image, firstPort: 23_510 });
+    const config = await startMember({ image, firstPort: 31_510 });
     expect([config.User, config.Entrypoint]).toEqual(["0:0", ["zkServer.sh"]]);
   });
 });

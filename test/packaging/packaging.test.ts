@@ -152,7 +152,7 @@ test("the command installs within its size limit, starts servers without testcon
       "--dir",
       "zk",
       "--port",
-      "23300",
+      "31300",
       "--provider",
       provider,
     );
