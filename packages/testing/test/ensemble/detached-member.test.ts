@@ -10,8 +10,9 @@ let directory: string;
 
 /** After its exec, the process has no zoo.cfg in its command line, like any process during an exec. */
 function openMember(pidFile = "pid"): DetachedMember {
-  const args = ["-c", "exec sleep 60", join(directory, "zoo.cfg")];
-  return new DetachedMember(1, { program: "sh", args, logFile: join(directory, "log") }, join(directory, pidFile), 0);
+  const config = join(directory, "zoo.cfg");
+  const command = { program: "sh", args: ["-c", "exec sleep 60", config], logFile: join(directory, "log") };
+  return new DetachedMember(1, command, join(directory, pidFile), 0, [config]);
 }
 
 async function startMember(): Promise<number> {

@@ -1,4 +1,5 @@
 import { execFile, spawn } from "node:child_process";
+import { once } from "node:events";
 import { closeSync, openSync } from "node:fs";
 import { readFile, rm, writeFile } from "node:fs/promises";
 import { promisify } from "node:util";
@@ -26,13 +27,16 @@ export class DetachedMember implements BackendMember {
   readonly #command: ProcessCommand;
   readonly #pidFile: string;
   readonly #clientPort: number;
+  readonly #configPaths: readonly string[];
+  #starting: Promise<void> | undefined;
 
-  /** The command's last argument must be the path of the member's zoo.cfg, which identifies the member's process. */
-  constructor(id: number, command: ProcessCommand, pidFile: string, clientPort: number) {
+  /** `configPaths` are the paths of the member's zoo.cfg. Any of them in a command line identifies its process. */
+  constructor(id: number, command: ProcessCommand, pidFile: string, clientPort: number, configPaths: string[]) {
     this.#id = id;
     this.#command = command;
     this.#pidFile = pidFile;
     this.#clientPort = clientPort;
+    this.#configPaths = configPaths;
   }
 
   async address(): Promise<ProxyTarget> {
@@ -48,10 +52,18 @@ export class DetachedMember implements BackendMember {
     const pid = Number(await readFile(this.#pidFile, "utf8").catch(() => ""));
     if (children.get(pid) === this.#pidFile) return pid;
     // The system reuses the pids of exited processes.
-    return pid > 0 && (await commandLineOf(pid)).includes(this.#command.args.at(-1) ?? "") ? pid : undefined;
+    const commandLine = pid > 0 ? await commandLineOf(pid) : "";
+    return this.#configPaths.some((path) => commandLine.includes(path)) ? pid : undefined;
   }
 
-  async start(): Promise<void> {
+  start(): Promise<void> {
+    this.#starting ??= this.#spawn().finally(() => {
+      this.#starting = undefined;
+    });
+    return this.#starting;
+  }
+
+  async #spawn(): Promise<void> {
     if (await this.isAlive()) return;
     await this.#untilPortIsFree();
     const { program, args, logFile } = this.#command;
@@ -63,9 +75,8 @@ export class DetachedMember implements BackendMember {
       env: inUtf8(process.env),
     });
     closeSync(log);
-    await new Promise<void>((resolve, reject) => {
-      child.once("spawn", resolve);
-      child.once("error", (cause) => reject(new EnsembleError(`member ${this.#id}: ${cause.message}`, { cause })));
+    await once(child, "spawn").catch((cause: Error) => {
+      throw new EnsembleError(`member ${this.#id}: ${cause.message}`, { cause });
     });
     children.set(child.pid, this.#pidFile);
     child.once("exit", () => children.delete(child.pid));

@@ -3,7 +3,7 @@ import { join, resolve } from "node:path";
 import { InvalidArgumentError, systemRandom } from "@quorate/core";
 import { callOptionNames, checkInteger, checkOptions, defineOptions, type OptionNames } from "@quorate/core/internal";
 import { EnsembleError } from "../../errors.ts";
-import { awaitMember, type Backend, type BackendMember } from "../backend.ts";
+import { awaitMember, type Backend, type BackendMember, exitedError } from "../backend.ts";
 import { withDockerPackage } from "../docker/load-testcontainers.ts";
 import type { ReadyOptions } from "../ensemble.ts";
 import type { MemberStatus } from "../ensemble-member.ts";
@@ -186,6 +186,7 @@ export class LocalCluster {
     const alive = await Promise.all(
       this.members.map(async ({ id }) => ((await this.#member(id).isAlive()) ? [id] : [])),
     );
+    if (alive.flat().length === 0) throw exitedError(1, await this.logs(1));
     await waitUntilReady(this.#backend, alive.flat(), { timeoutMs, signal });
   }
 

@@ -1,4 +1,4 @@
-import { mkdir, writeFile } from "node:fs/promises";
+import { mkdir, realpath, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { UnsupportedError } from "@quorate/core";
 import type { Backend } from "../backend.ts";
@@ -68,12 +68,15 @@ export function memberSettings(role: MemberPlan["role"], size: number): Record<s
 /** @throws EnsembleError if Java or ZooKeeper's jars are missing */
 export async function openProcessMembers(directory: string, { members }: ClusterDescription): Promise<Backend> {
   const runtime = await javaRuntime();
+  const realDirectory = await realpath(directory);
   const detached = members.map(({ id, clientPort }) => {
-    const home = memberHome(directory, id);
+    const home = memberHome(realDirectory, id);
+    // A member that an earlier release started has the path without its symbolic links resolved.
+    const configPaths = [home, memberHome(directory, id)].map((path) => join(path, "conf", "zoo.cfg"));
     const main = "org.apache.zookeeper.server.quorum.QuorumPeerMain";
     const args = ["-Xmx256m", "-cp", runtime.classPath, main, join(home, "conf", "zoo.cfg")];
     const command = { program: runtime.java, args, logFile: join(home, "log") };
-    return [id, new DetachedMember(id, command, join(home, "pid"), clientPort)] as const;
+    return [id, new DetachedMember(id, command, join(home, "pid"), clientPort, configPaths)] as const;
   });
   return {
     provider: "process",
