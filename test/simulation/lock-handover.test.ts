@@ -92,3 +92,26 @@ describe("a waiter that reconnects to a lagging server", () => {
       }),
   );
 });
+
+it.for([
+  { extraLockPatterns: ["__READ__", "__WRIT__"], hasEarlierWriter: false },
+  { extraLockPatterns: ["__READ__", "__WRIT__"], hasEarlierWriter: true },
+  { extraLockPatterns: ["__"], hasEarlierWriter: false },
+])("a mutex waits for a writer that has downgraded: %j", ({ extraLockPatterns, hasEarlierWriter }) =>
+  simulate(runs(1), async (world) => {
+    const [first, second, third] = (await connectDistant(world, 3)) as [Client, Client, Client];
+    const earlier = hasEarlierWriter ? await new ReadWriteLock(first, "/lock").write.acquire() : undefined;
+    const writing = new ReadWriteLock(second, "/lock").write.acquire();
+    await sleep(500);
+    let isHeld = false;
+    const waiting = new Mutex(third, "/lock", { extraLockPatterns }).run(() => (isHeld = true));
+    await sleep(500);
+    await earlier?.release();
+    await sleep(500);
+    const reader = await (await writing).downgrade();
+    await sleep(500);
+    expect(isHeld).toBe(false);
+    await reader.release();
+    expect(await waiting).toBe(true);
+  }),
+);

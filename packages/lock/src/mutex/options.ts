@@ -2,6 +2,7 @@ import { InvalidArgumentError, type Lease } from "@quorate/core";
 import { defineCallOptions, defineOptions, invalidArgument, type OptionNames } from "@quorate/core/internal";
 import type { CallOptions, WaitQueue } from "@quorate/core/recipe";
 import { type LockOptions, lockOptions } from "../lock.ts";
+import { writeMarker } from "../read-write/layout.ts";
 
 /** The options that `Mutex` and `MultiLock` share. */
 export interface ExclusiveLockOptions extends LockOptions {
@@ -107,5 +108,7 @@ export function mutexQueue(path: string, options: ExclusiveLockOptions): WaitQue
     if (typeof pattern === "string" && pattern !== "") return;
     throw invalidArgument(`${name}[${index}]`, "a non-empty string", pattern, context);
   });
-  return { directory: path, marker: "lock-", others };
+  // A writer that downgrades leaves a reader at its position. The mutex's own contenders have none to report.
+  const sharesPositions = others.some((pattern: string) => writeMarker.endsWith(pattern));
+  return { directory: path, marker: "lock-", others, sharesPositions, reportsSharedPositions: true };
 }
