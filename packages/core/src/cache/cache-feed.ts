@@ -122,9 +122,13 @@ export class CacheFeed {
     recordCaller(this);
     this.#work = new WorkQueue<Task>({
       concurrency,
-      // Only the initial load has a caller.
-      work: (task, path, isRound) =>
-        onBehalfOf(this.#settleLoaded === undefined ? [] : [this], () => this.#runTask(task, path, isRound)),
+      work: (task, path, isRound) => {
+        // Only the initial load has a caller.
+        const callers = this.#settleLoaded === undefined ? [] : [this];
+        const running = onBehalfOf(callers, () => this.#runTask(task, path, isRound));
+        if (task === "read") reader.viewReads?.add(running);
+        return running;
+      },
       roundDone: () => this.#complete(),
       idle: () => this.#statusChanged(),
       retryingChanged: () => this.#statusChanged(),

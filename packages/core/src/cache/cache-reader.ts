@@ -6,6 +6,7 @@ import { targetOf } from "../operations/error-names.ts";
 import { ReadBatch } from "../operations/read-batch.ts";
 import { type RequestExecutor } from "../operations/request-executor.ts";
 import type { Subscription } from "../watch/subscription.ts";
+import type { ViewReads } from "../watch/view-reads.ts";
 import type { HubWatchOptions } from "../watch/watch-hub.ts";
 import type { AclPoller } from "./acl-poller.ts";
 import type { CachedNode } from "./cached-node.ts";
@@ -25,13 +26,14 @@ export interface CacheReader {
   watch(path: string, options: Omit<HubWatchOptions, "toClient">): Subscription;
   /** Shared by all caches of the client. */
   readonly aclPoller: AclPoller;
+  readonly viewReads?: ViewReads;
   readonly logger: Logger;
 }
 
 /** While a server is connected, reads are sent immediately, and concurrent reads of one cache are batched. */
 export function cacheReader(
   executor: Pick<RequestExecutor, "call" | "chroot">,
-  shared: Pick<CacheReader, "watch" | "aclPoller" | "logger">,
+  shared: Pick<CacheReader, "watch" | "aclPoller" | "viewReads" | "logger">,
 ): CacheReader {
   const { toServer } = executor.chroot;
   const reads = new ReadBatch(

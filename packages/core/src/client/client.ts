@@ -296,6 +296,7 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
         return this.#watches.watch(toServer(watched), { ...rest, watchAt: toServer(watchAt), toClient });
       },
       aclPoller: this.#aclPoller,
+      viewReads: this.#watches.viewReads,
       logger: this.logger,
     });
     return openCache<Mode>(reader, path, options);

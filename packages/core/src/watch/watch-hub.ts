@@ -8,6 +8,7 @@ import { type OneShot, type OneShotKind, OneShots } from "./one-shots.ts";
 import type { SessionLink } from "./session-link.ts";
 import { SharedWatch, type SharedWatchContext } from "./shared-watch.ts";
 import { Subscription } from "./subscription.ts";
+import { ViewReads } from "./view-reads.ts";
 import type { WatchOptions, ZnodeEvent } from "./watch.ts";
 import { WatchRemover } from "./watch-remover.ts";
 
@@ -34,6 +35,7 @@ const defaultBufferSize = 1024;
  * and end and each reconnect, and forwards the driver's watch events.
  */
 export class WatchHub {
+  readonly viewReads: ViewReads = new ViewReads();
   readonly #logger: Logger;
   readonly #removals: WatchRemover = new WatchRemover((path) => this.#watches.has(path) || this.#oneShots.has(path));
   readonly #watches = new Map<string, SharedWatch>();
@@ -56,7 +58,12 @@ export class WatchHub {
     this.#context = {
       link: undefined,
       isUnsupported: false,
-      once: (...read) => this.once(...read),
+      once: (link, read, listener) => {
+        const shot = this.once(link, read, listener);
+        // An emulated persistent watch reports a change of a znode only after this read.
+        if (read.kind === "exists") this.viewReads.add(shot.reply);
+        return shot;
+      },
       armed: (path) => this.#oneShots.verify(path),
       abandoned: ({ path }) => this.#removeIfUnused(path),
     };

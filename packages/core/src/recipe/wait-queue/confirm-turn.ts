@@ -1,6 +1,6 @@
-import { coreOf } from "../../session/session.ts";
+import { coreOf, type Session } from "../../session/session.ts";
 import { hasFakeImmediates, nextImmediate, timers } from "../../time/timers.ts";
-import { confirmSession, znodeExists } from "../session-reads.ts";
+import { confirmSession, isSessionConfirmed, znodeExists } from "../session-reads.ts";
 import type { QueuedNode } from "./wait-queue.ts";
 
 /** TLS delivers the records of one read one at a time, and runs promise reactions in between. */
@@ -10,19 +10,40 @@ const immediatesForClose = 3;
 /** A busy lock must not wait for further iterations of a busy event loop. A new holder may miss a deletion for this long too. */
 const shortPauseMs = 100;
 
+/** Whether a contender that its first listing shows as unblocked still has to call `confirmTurn()`. */
+export function needsConfirmation(session: Session): boolean {
+  return !isSessionConfirmed(session) || coreOf(session).watches.viewReads.inFlight !== undefined;
+}
+
 /**
- * A process that was paused at its turn reads old events. Before it takes the lock, this handles the rest of what its
- * socket holds: the deletion of the contender's own znode, or the end of the connection, which hides such a deletion.
+ * The last step before a contender takes its lock. It also lets the client's views finish the reads in flight, which may
+ * be of the predecessor's last write. It does not wait for later reads, because a busy view would delay the lock forever.
  *
  * @returns false if the znode is missing after a reconnect
  * @throws the error that ended the session
  */
 export async function confirmTurn({ session, path }: QueuedNode): Promise<boolean> {
   const core = coreOf(session);
-  const maxPauseMs = timers.performance.now() - (core.acknowledgedAt ?? 0);
-  const immediates = maxPauseMs < shortPauseMs ? immediatesForEvents : immediatesForClose;
-  for (let count = 0; count < immediates && !hasFakeImmediates(); count++) await nextImmediate();
-  if (!core.hasConnection && !(await znodeExists(session, path))) return false;
+  const { info: connection, watches } = core;
+  await handleBufferedEvents(session);
+  // With one-shot watches, a view renews its watch first, and then reads.
+  const roundTrips = core.capabilities.has("persistent-watches") ? 1 : 2;
+  for (let count = 0; count < roundTrips && watches.viewReads.inFlight !== undefined; count++) {
+    await watches.viewReads.inFlight;
+    await handleBufferedEvents(session);
+  }
+  const wasDisconnected = !core.hasConnection || core.info !== connection;
+  if (wasDisconnected && !(await znodeExists(session, path))) return false;
   await confirmSession(session);
   return true;
+}
+
+/**
+ * A process that was paused at its turn reads old events. This handles the rest of what its socket holds: the deletion
+ * of the contender's own znode, or the end of the connection, which hides such a deletion.
+ */
+async function handleBufferedEvents(session: Session): Promise<void> {
+  const maxPauseMs = timers.performance.now() - (coreOf(session).acknowledgedAt ?? 0);
+  const immediates = maxPauseMs < shortPauseMs ? immediatesForEvents : immediatesForClose;
+  for (let count = 0; count < immediates && !hasFakeImmediates(); count++) await nextImmediate();
 }
