@@ -112,6 +112,9 @@ export class HistoryStore {
       fate: async () => {
         const before = seen;
         seen = await this.load(callOptions);
+        // A paused server may have applied the write between the reads of the index and of the znode.
+        const { kind } = this.#outcomeOf(id, before, seen);
+        if (kind === "overtaken" || kind === "unknown") seen = await this.load(callOptions);
         return this.#outcomeOf(id, before, seen);
       },
     };

@@ -22,7 +22,7 @@ export interface ProtectedCreate {
   /** The session that must own the znode; undefined for a persistent one. */
   readonly owner: (() => bigint | undefined) | undefined;
   /** If it can back off, the search continues until the outcome is known or the session ends. */
-  readonly executor: Pick<RequestExecutor, "backOff">;
+  readonly executor: Pick<RequestExecutor, "backOff" | "settleCreate">;
   /** `beforeLateWrite` can prevent another create, but never the search. */
   readonly options: InternalCallOptions;
 }
@@ -43,6 +43,7 @@ export async function createProtected(attempt: ProtectedCreate): Promise<Created
       const options = { ...attempt.options, [beforeLateWrite]: undefined };
       const found = await find(operations, path, options);
       lost = undefined;
+      if (owner !== undefined) executor.settleCreate(path, found?.path);
       if (found === undefined) continue;
       if (owner === undefined || found.stat.ephemeralOwner === owner()) return found;
       await ignoreNoNode(operations.delete(found.path, options));

@@ -107,6 +107,11 @@ export class RequestExecutor {
     return this.#route.containers;
   }
 
+  /** Reports the outcome of a lost ephemeral create to the session's ledger. */
+  settleCreate(path: string, found: string | undefined): void {
+    this.#route.ephemerals?.settleCreate(this.chroot.toServer(path), found && this.chroot.toServer(found));
+  }
+
   get sessionId(): bigint | undefined {
     return this.#route.sessionId;
   }
@@ -297,7 +302,7 @@ function ifResponseLost(failed: Failure): Failure | undefined {
  * An unchanged version is not proof: another client may have deleted the znode after the write and recreated it with
  * the same version. The czxid must therefore show that the znode predates the write. The outcome is final by the time
  * of the check, because the leader orders a session's writes, including the `quorumSync`, and rejects late ones that
- * arrive through another server (SESSION_MOVED).
+ * arrive through another server (SESSION_MOVED). guarantees.md describes the exception, a paused member.
  */
 async function wasNotApplied(
   route: Route,

@@ -42,8 +42,8 @@ const maxRecentlyDeleted = 1_000;
  * clients have deleted unnoticed. The ledger therefore reconciles it with the server as it nears the limit. All paths
  * include the chroot.
  *
- * The check after a restore deletes the session's znodes that are missing from the ledger. An entry is therefore removed
- * only with proof that its znode is gone.
+ * The checks after a restore and after a lost create delete the session's znodes that are missing from the ledger. An
+ * entry is therefore removed only with proof that its znode is gone.
  */
 export class EphemeralLedger {
   readonly limitBytes: number;
@@ -170,8 +170,7 @@ export class EphemeralLedger {
         this.#inFlight.delete(creates);
         if (hasUnknownOutcome(error)) for (const create of creates) this.#mayBeApplied(create);
         else if (operation.op === "delete" && error instanceof NoNodeError) this.deleted(operation.path);
-        else if (mayFindRevived && error instanceof NodeExistsError)
-          for (const create of creates) this.#mayAdopt(create);
+        else if (error instanceof NodeExistsError) for (const create of creates) this.#mayAdopt(create, mayFindRevived);
         this.onFreed();
       },
     );
@@ -205,6 +204,13 @@ export class EphemeralLedger {
     this.#put(this.#owned, path, undefined);
     entry.onDeleted?.();
     this.onFreed();
+  }
+
+  /** Records the znode that a quorum read has found for a lost create, if any. Its caller will use no other. */
+  settleCreate(path: string, found?: string): void {
+    this.#put(this.#unknown, path, undefined);
+    if (found !== undefined) this.#add(found);
+    else if (this.#owned.get(path)?.isConfirmed === false) this.#put(this.#owned, path, undefined);
   }
 
   /**
@@ -254,13 +260,15 @@ export class EphemeralLedger {
   }
 
   #mayBeApplied(create: Create): void {
+    this.#link.lostCreates?.add(create.path);
     if (!createsSequential(create)) return this.#add(create.path);
     const earlier = this.#unknown.get(create.path)?.bytes ?? 0;
     this.#put(this.#unknown, create.path, { bytes: earlier + bytesOf(create) });
   }
 
-  /** The create may have found a revived znode of this session, which its caller can now use as its own. */
-  #mayAdopt(create: Create): void {
+  /** The create may have found a revived or late znode of this session, which its caller can now use as its own. */
+  #mayAdopt(create: Create, mayFindRevived: boolean): void {
+    if (!mayFindRevived && this.#link.lostCreates?.mayCreate(create.path) !== true) return;
     if (!createsSequential(create) && !this.#owned.has(create.path)) this.#add(create.path, { isDisputed: true });
   }
 

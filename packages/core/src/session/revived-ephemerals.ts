@@ -15,10 +15,10 @@ import { BadVersionError, catchNoAuth, ignoreNoNode, NoNodeError } from "../erro
 import type { Route } from "../operations/route.ts";
 import { isWithin, joinPath, parentPath } from "../znode/path.ts";
 import { type EphemeralLedger, hasUniqueName } from "./ephemeral-ledger.ts";
-import { listSiblings } from "./list-ephemerals.ts";
+import { type EphemeralsLink, listSiblings } from "./list-ephemerals.ts";
 
 /** The part of a session that the check needs. */
-interface ResumedSession extends Required<Pick<Route, "request" | "capabilities" | "sessionId" | "backOff">> {
+export interface ResumedSession extends EphemeralsLink, Required<Pick<Route, "backOff">> {
   readonly connected: boolean;
   /** Changes with each connection. */
   readonly info: unknown;
@@ -164,11 +164,12 @@ async function findExisting(
 async function deleteAmong(session: ResumedSession, existing: readonly string[]): Promise<boolean> {
   const { ephemerals: ledger } = session;
   const paths = existing.filter((path) => !ledger.mayOwn(path) || ledger.isDisputed(path));
-  await Promise.all(paths.map((path) => deleteIfRevived(session, path)));
+  await Promise.all(paths.map((path) => deleteIfOrphaned(session, path)));
   return paths.length > 0;
 }
 
-async function deleteIfRevived(session: ResumedSession, path: string): Promise<void> {
+/** Deletes a znode that belongs to the session, but is missing from its ledger. */
+export async function deleteIfOrphaned(session: ResumedSession, path: string): Promise<void> {
   const found = await catchNoAuth(ignoreNoNode(session.request({ op: "exists", path, watch: false })));
   if (found === "unreadable") {
     // Without read permission, only the server's list or a unique name proves that the znode belongs to this session.
@@ -180,13 +181,14 @@ async function deleteIfRevived(session: ResumedSession, path: string): Promise<v
   if (session.ephemerals.mayOwn(path)) {
     return session.logger.warn(`left ${path} in place: it may have been deleted earlier, but it may also be in use`);
   }
+  const cause = session.lostCreates?.mayCreate(path) ? "a late write" : "a restore from a backup";
   try {
     await session.request({ op: "delete", path, version: found === "unreadable" ? -1 : found.stat.version });
-    session.logger.warn(`deleted ${path}: it was released earlier, and a restore from a backup has revived it`);
+    session.logger.warn(`deleted ${path}: it was released earlier, and ${cause} has revived it`);
   } catch (error) {
     if (error instanceof NoNodeError) return;
-    if (error instanceof BadVersionError) return deleteIfRevived(session, path);
+    if (error instanceof BadVersionError) return deleteIfOrphaned(session, path);
     if (isTransientAcrossSessions(error) || !session.connected) throw error;
-    session.logger.error(`failed to delete ${path}, which a restore from a backup has revived`, { error });
+    session.logger.error(`failed to delete ${path}, which ${cause} has revived`, { error });
   }
 }

@@ -25,6 +25,7 @@ import type { WatchHub } from "../watch/watch-hub.ts";
 import { ContainerSweeper, type SweeperLink } from "./container-sweeper.ts";
 import { DeadlineMonitor } from "./deadline-monitor.ts";
 import { EphemeralLedger } from "./ephemeral-ledger.ts";
+import { LostCreates } from "./lost-creates.ts";
 import { peeks } from "./peek.ts";
 import { deleteRevivedEphemerals } from "./revived-ephemerals.ts";
 
@@ -48,6 +49,7 @@ export class SessionCore implements Route, SessionLink {
   capabilities: ReadonlySet<Capability>;
   readonly logger: Logger;
   readonly ephemerals: EphemeralLedger;
+  readonly lostCreates: LostCreates = new LostCreates(this);
   /** The client's sweeper, which outlives this session. */
   readonly containers: ContainerSweeper;
   readonly #driver: Driver;

@@ -22,6 +22,7 @@ import {
   timers,
   unlessAbandoned,
 } from "@quorate/core/internal";
+import { isConflict } from "@quorate/core/recipe";
 import { determineOutcome } from "./errors.ts";
 import type { Layout } from "./layout.ts";
 
@@ -82,7 +83,7 @@ export class Marker {
     this.#layout = layout;
   }
 
-  /** The number of applied transactions. */
+  /** The znode's version, which each applied transaction increments. */
   get version(): number {
     return this.#version;
   }
@@ -133,6 +134,7 @@ export class Marker {
   async commit(add: (transaction: Transaction) => void, bytes: number, isAbandoned: () => boolean): Promise<Committed> {
     const tag = tagOf(++this.#started);
     const version = this.#version;
+    let lost: ConnectionLossError | undefined;
     for (let losses = 0; ; ) {
       const transaction = this.session.transaction();
       add(transaction);
@@ -141,13 +143,16 @@ export class Marker {
         const results = await transaction.set(this.path, tag, { version }).commit(unlessAbandoned(isAbandoned));
         committed = { zxid: statAt(results, -1).mzxid, results };
       } catch (error) {
-        if (error instanceof ServerError && error.path === this.path && !isTransientError(error))
-          this.#state = "unusable";
-        if (!(error instanceof ConnectionLossError)) throw error;
-        if (error.outcome === "not-applied") continue;
-        committed = await this.#recover(error, tag);
-        if (committed === undefined && ++losses >= maxLosses && bytes > smallRequestBytes)
-          throw this.#tooLarge(bytes, error);
+        if (error instanceof ConnectionLossError) {
+          if (error.outcome === "not-applied") continue;
+          lost = error;
+          committed = await this.#recover(lost, tag);
+          if (committed === undefined && ++losses >= maxLosses && bytes > smallRequestBytes)
+            throw this.#tooLarge(bytes, error);
+        } else {
+          committed = lost && (await this.#fence(lost, tag));
+          if (committed === undefined) this.#fail(error);
+        }
       }
       if (committed === undefined) continue;
       this.#version = version + 1;
@@ -163,6 +168,20 @@ export class Marker {
     await inBackground(() => deleteOwnNode(this.session, this.path)).catch(() => {});
   }
 
+  /**
+   * Makes the outcome of a lost transaction final, before its caller gives up. A paused server may have applied it since
+   * the last check, and could do so for as long as the marker keeps its version.
+   */
+  async #fence(lost: ConnectionLossError, tag: Uint8Array): Promise<Committed | undefined> {
+    const { session, path, version } = this;
+    // The version skips one, which a claim would take as proof that the lost transaction was applied.
+    const skip = () => session.transaction().set(path, tagOf(0), { version }).set(path, tagOf(0)).commit();
+    await determineOutcome(session, lost, () => skip().catch((error) => isConflict(error) || Promise.reject(error)));
+    const committed = await this.#recover(lost, tag);
+    if (committed === undefined) this.#version = version + 2;
+    return committed;
+  }
+
   /** Determines the outcome of the transaction with this tag. Returns undefined if it was not applied. */
   async #recover(lost: ConnectionLossError, tag: Uint8Array): Promise<Committed | undefined> {
     const { session, path } = this;
@@ -173,6 +192,11 @@ export class Marker {
       this.#state = "unusable";
       throw error;
     }
+  }
+
+  #fail(error: unknown): never {
+    if (error instanceof ServerError && error.path === this.path && !isTransientError(error)) this.#state = "unusable";
+    throw error;
   }
 
   #tooLarge(bytes: number, cause: ConnectionLossError): TooLargeError {

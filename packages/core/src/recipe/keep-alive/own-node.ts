@@ -66,6 +66,8 @@ export async function removeOwn(node: OwnNode, ownership: Ownership): Promise<vo
       if (ownership.isUnconfirmed || core.info?.readOnly) await session.sync(path, { quorum: true });
       const result = await changeOwn(node, ownership, remove);
       if (result instanceof NoAuthError) throw result;
+      if (ownership.isUnconfirmed && ownership.isEphemeral && !result)
+        core.ephemerals.settleCreate(session.chroot.toServer(path));
     });
   } catch (error) {
     // The children of a znode belong to other clients, so the znode has to stay.
