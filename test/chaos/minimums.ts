@@ -6,6 +6,8 @@ export function minimumsOf(minutes: number): Minimums {
   return {
     holdsEach: 25 * minutes,
     sharedEach: 25 * minutes,
+    readsEach: 25 * minutes,
+    handoversEach: 5 * minutes,
     losses: { "deadline-passed": 2 * minutes, "node-deleted": minutes, suspended: 2 * minutes },
     writes: { applied: 250 * minutes, fenced: minutes },
     faults: Object.fromEntries([...memberFaults, ...contenderFaults].map((fault) => [fault, minutes])),

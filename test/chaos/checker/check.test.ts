@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
 import type { Contender, History, Hold } from "../history/history.ts";
+import { coverageOf, lacking } from "../report/coverage.ts";
 import { check } from "./check.ts";
 import { historyWith, type SyntheticHold } from "./histories.ts";
 
@@ -191,6 +192,79 @@ describe("fencing", () => {
     expect(found(historyWith([mutex(10, [11], { written: [12, 15] })], { evictions }))).toEqual([
       "fencing: mutex: a write of p1/1 (token 10) was applied at zxid 15, its znode gone since 14",
     ]);
+  });
+});
+
+describe("freshness", () => {
+  const predecessor = { token: 10, alive: [11, 15], written: [12, 14] };
+  const successor = { token: 13, alive: [17, 19], written: [18], readZxid: 12n };
+  const stale = historyWith([
+    { recipe: "mutex", ...predecessor },
+    { recipe: "mutex", ...successor },
+  ]);
+
+  test.each(["mutex", "latch"] as const)(
+    "reports a holder of a %s that misses its predecessor's last write",
+    (recipe) => {
+      expect(
+        found(
+          historyWith([
+            { recipe, ...predecessor },
+            { recipe, ...successor },
+          ]),
+        ),
+      ).toEqual([
+        `freshness: ${recipe}: p2/1 (token 13) read the data of zxid 12, and missed a write of p1/1 (token 10)`,
+      ]);
+    },
+  );
+
+  test("accepts reads that miss only the writes of the holder and its successors", () => {
+    expect(found(changed(changed(stale, 0, { readZxid: 1n }), 1, { readZxid: 14n }))).toEqual([]);
+  });
+
+  test("accepts a hold that has no read under a valid lease", () => {
+    expect(found(changed(stale, 1, { readZxid: undefined }))).toEqual([]);
+  });
+
+  test.each([12n, 14n])("accepts a read of zxid %s if the write at zxid 14 has an unknown outcome", (readZxid) => {
+    const writes = [
+      { number: 1, outcome: "applied", zxid: 12n, version: 1 },
+      { number: 2, outcome: "unknown" },
+    ] as const;
+    expect(found(changed(changed(stale, 0, { writes }), 1, { readZxid }))).toEqual([]);
+  });
+
+  test.each([
+    ["accepts", "reader", "reader"],
+    ["reports", "reader", "writer"],
+    ["reports", "writer", "reader"],
+  ])("%s a %s that misses the write of an earlier %s", (result, second, first) => {
+    const history = historyWith([
+      { recipe: "read-write", ...predecessor, isShared: first === "reader" },
+      { recipe: "read-write", ...successor, isShared: second === "reader" },
+    ]);
+    expect(check(history).map(({ rule }) => rule)).toEqual(result === "reports" ? ["freshness"] : []);
+  });
+
+  test.each([
+    ["accepts", 1],
+    ["reports", 2],
+  ])("%s a holder of %i of 3 permits that misses the writes of two predecessors", (result, permits) => {
+    const history = historyWith([
+      { recipe: "semaphore", token: 8, alive: [9], written: [16] },
+      { recipe: "semaphore", ...predecessor },
+      { recipe: "semaphore", ...successor, permits },
+    ]);
+    expect(check(history).map(({ rule }) => rule)).toEqual(result === "reports" ? ["freshness"] : []);
+  });
+
+  test("lacking() reports a round until a holder reads a write that was applied while it waited", () => {
+    const unmet = (history: History) => lacking(coverageOf(history, {}), { readsEach: 1, handoversEach: 1 });
+    const noHandover = "reads after a handover of the mutex: 0 of 1";
+    expect(unmet(changed(stale, 1, { readZxid: undefined }))).toEqual(["reads under the mutex: 0 of 1", noHandover]);
+    expect(unmet(changed(fine, 1, { readZxid: 12n }))).toEqual([noHandover]);
+    expect(unmet(changed(stale, 1, { readZxid: 14n }))).toEqual([]);
   });
 });
 

@@ -2,10 +2,11 @@ import type { History } from "../history/history.ts";
 import { durability } from "./durability.ts";
 import { exclusion } from "./exclusion.ts";
 import { fencing } from "./fencing.ts";
+import { freshness } from "./freshness.ts";
 import { termination } from "./termination.ts";
 import { tokens } from "./tokens.ts";
 
-const rules = { exclusion, tokens, fencing, durability, termination } as const;
+const rules = { exclusion, tokens, fencing, freshness, durability, termination } as const;
 export type RuleName = keyof typeof rules;
 
 export interface Violation {

@@ -47,6 +47,7 @@ function contenderWith(synthetic: SyntheticHold, index: number, registers: Histo
     isShared: false,
     permits: 1,
     askedAt: 1,
+    readZxid: undefined,
     writes,
     lost: undefined,
     releasedAt: 1_000_000_000,

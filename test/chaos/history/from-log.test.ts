@@ -17,6 +17,7 @@ const records: LogRecord[] = [
   { kind: "wait", at: 1, wait: 1, recipe: "semaphore", asked: "timeout" },
   { kind: "waited", at: 2, wait: 1, outcome: "held" },
   { ...began, isAlive: true },
+  { kind: "read", at: 4, hold: 1, zxid: "9007199254740991" },
   { kind: "alive", at: 4, hold: 1, zxid: "9007199254740995" },
   { kind: "writing", at: 5, hold: 1, write: 1 },
   { kind: "written", at: 6, hold: 1, write: 1, zxid: "9007199254740997", version: 3 },
@@ -32,7 +33,7 @@ const records: LogRecord[] = [
   { kind: "bye", at: 16 },
 ];
 
-test("contenderFrom() rebuilds the waits, holds and writes from a log", () => {
+test("contenderFrom() rebuilds the waits, holds, reads and writes from a log", () => {
   const ending = { kind: "exited", status: 0, stderr: "" } as const;
   const contender = contenderFrom("p1.1", ["semaphore"], records, ending);
   expect(contender).toMatchObject({ finishingAt: 14, didShutDown: true, failures: ["oh"], ending });
@@ -49,6 +50,7 @@ test("contenderFrom() rebuilds the waits, holds and writes from a log", () => {
         { at: 3, zxid: undefined },
         { at: 4, zxid: 9007199254740995n },
       ],
+      readZxid: 9007199254740991n,
       writes: [
         { number: 1, outcome: "applied", zxid: 9007199254740997n, version: 3 },
         { number: 2, outcome: "unknown" },
@@ -61,7 +63,7 @@ test("contenderFrom() rebuilds the waits, holds and writes from a log", () => {
 });
 
 test("contenderFrom() leaves the last hold and write of a killed process unfinished", () => {
-  const contender = contenderFrom("p1.1", ["semaphore"], records.slice(0, 6), { kind: "killed" });
+  const contender = contenderFrom("p1.1", ["semaphore"], records.slice(0, 7), { kind: "killed" });
   expect(contender.didShutDown).toBe(false);
   expect(contender.holds[0]).toMatchObject({ releasedAt: undefined, writes: [{ number: 1, outcome: "unknown" }] });
 });

@@ -33,11 +33,21 @@ export function contenderFrom(
         const askedAt = need(waits, hold).at;
         const holder = { id: `${name}/${hold}`, recipe, isShared, permits, token: BigInt(token), askedAt };
         const alive = isAlive ? [{ at, zxid: undefined }] : [];
-        holds.set(hold, { ...holder, alive, writes: new Map(), lost: undefined, releasedAt: undefined });
+        holds.set(hold, {
+          ...holder,
+          alive,
+          readZxid: undefined,
+          writes: new Map(),
+          lost: undefined,
+          releasedAt: undefined,
+        });
         break;
       }
       case "alive":
         need(holds, record.hold).alive.push({ at, zxid: BigInt(record.zxid) });
+        break;
+      case "read":
+        need(holds, record.hold).readZxid = BigInt(record.zxid);
         break;
       case "writing":
         need(holds, record.hold).writes.set(record.write, { number: record.write, outcome: "unknown" });

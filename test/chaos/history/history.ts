@@ -50,6 +50,8 @@ export interface Hold {
   readonly askedAt: number;
   /** The moments at which the lease reported itself valid. */
   readonly alive: readonly Alive[];
+  /** The register's `mzxid` in the holder's read, unless the read failed or the lease was invalid by then. */
+  readonly readZxid: bigint | undefined;
   readonly writes: readonly Write[];
   readonly lost: { readonly at: number; readonly reason: string } | undefined;
   readonly releasedAt: number | undefined;

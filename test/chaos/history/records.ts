@@ -30,6 +30,8 @@ export type LogRecord = { readonly at: number } & (
     }
   /** The lease was valid at this time, and when the servers applied the unfenced write with this zxid. */
   | { readonly kind: "alive"; readonly hold: number; readonly zxid: string }
+  /** A plain `get()` returned the register with this `mzxid`, and the lease was still valid. */
+  | { readonly kind: "read"; readonly hold: number; readonly zxid: string }
   | { readonly kind: "writing"; readonly hold: number; readonly write: number }
   | {
       readonly kind: "written";

@@ -1,4 +1,5 @@
 import { countSharedHolds } from "../checker/exclusion.ts";
+import { countReadsAfterHandover } from "../checker/freshness.ts";
 import { holdsOf } from "../checker/spans.ts";
 import type { History, Write } from "../history/history.ts";
 import { type RecipeName, recipes } from "../history/records.ts";
@@ -12,6 +13,10 @@ export interface Coverage {
   readonly holds: Counts<RecipeName>;
   /** Holds that began while another was active. */
   readonly shared: Counts<RecipeName>;
+  /** Reads that returned under a valid lease. */
+  readonly reads: Counts<RecipeName>;
+  /** Those of the reads that had to return a write that was applied while the holder waited. */
+  readonly handovers: Counts<RecipeName>;
   readonly waits: Counts;
   /** Lost leases, by reason. */
   readonly losses: Counts;
@@ -23,6 +28,8 @@ export interface Coverage {
 export interface Minimums {
   readonly holdsEach?: number;
   readonly sharedEach?: number;
+  readonly readsEach?: number;
+  readonly handoversEach?: number;
   readonly losses?: Counts;
   readonly writes?: Counts;
   readonly faults?: Counts<Fault>;
@@ -36,6 +43,10 @@ export function coverageOf(history: History, faults: Counts<Fault>): Coverage {
       return holdsOf(history, recipe).filter(({ alive }) => alive.some(({ zxid }) => zxid !== undefined)).length;
     }),
     shared: eachRecipe(history, (recipe) => countSharedHolds(history, recipe)),
+    reads: eachRecipe(history, (recipe) => {
+      return holdsOf(history, recipe).filter(({ readZxid }) => readZxid !== undefined).length;
+    }),
+    handovers: eachRecipe(history, (recipe) => countReadsAfterHandover(history, recipe)),
     waits: countBy(waits.map(({ asked, outcome }) => `${asked}: ${outcome ?? "killed"}`)),
     losses: countBy(holds.flatMap(({ lost }) => lost?.reason ?? [])),
     writes: countBy(holds.flatMap(({ writes }) => writes.map(nameOfOutcome))),
@@ -44,13 +55,18 @@ export function coverageOf(history: History, faults: Counts<Fault>): Coverage {
 }
 
 /** Describes each minimum that was not met. */
-export function lacking({ holds, shared, losses, writes, faults }: Coverage, minimums: Minimums): string[] {
+export function lacking(coverage: Coverage, minimums: Minimums): string[] {
+  const { holds, shared, reads, handovers, losses, writes, faults } = coverage;
   const found: string[] = [];
   const need = (what: string, count = 0, least = 0): void => {
     if (count < least) found.push(`${what}: ${count} of ${least}`);
   };
   for (const recipe of Object.keys(holds) as RecipeName[]) {
     need(`holds of the ${recipe}`, holds[recipe], minimums.holdsEach);
+    need(`reads under the ${recipe}`, reads[recipe], minimums.readsEach);
+    // A holder of the semaphore creates its permits after its wait, so that response covers all earlier writes.
+    if (recipe !== "semaphore")
+      need(`reads after a handover of the ${recipe}`, handovers[recipe], minimums.handoversEach);
     const isShared = recipe === "read-write" || recipe === "semaphore";
     if (isShared) need(`shared holds of the ${recipe}`, shared[recipe], minimums.sharedEach);
   }

@@ -3,10 +3,12 @@ import type { Counts, Coverage } from "./coverage.ts";
 
 /** Formats the coverage and the violations for the console. */
 export function report(coverage: Coverage, violations: readonly Violation[]): string {
-  const { holds, shared, waits, losses, writes, faults } = coverage;
+  const { holds, shared, reads, handovers, waits, losses, writes, faults } = coverage;
   return [
     `holds     ${formatCounts(holds)}`,
     `shared    ${formatCounts(shared)}`,
+    `reads     ${formatCounts(reads)}`,
+    `handovers ${formatCounts(handovers)}`,
     `waits     ${formatCounts(waits)}`,
     `losses    ${formatCounts(losses)}`,
     `writes    ${formatCounts(writes)}`,
@@ -27,6 +29,8 @@ export function totalOf(all: readonly Coverage[]): Coverage {
   return {
     holds: total(({ holds }) => holds),
     shared: total(({ shared }) => shared),
+    reads: total(({ reads }) => reads),
+    handovers: total(({ handovers }) => handovers),
     waits: total(({ waits }) => waits),
     losses: total(({ losses }) => losses),
     writes: total(({ writes }) => writes),

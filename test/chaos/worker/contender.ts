@@ -23,6 +23,7 @@ export class RecipeLoop {
   readonly #settings: Settings;
   readonly #recipe: RecipeName;
   readonly #log: Log;
+  readonly #client: Client;
   readonly #witness: Client;
   readonly #contended: Contended;
   readonly #random: Seeded;
@@ -37,6 +38,7 @@ export class RecipeLoop {
     this.#settings = settings;
     this.#recipe = recipe;
     this.#log = log;
+    this.#client = client;
     this.#witness = witness;
     this.#random = new Seeded(seed);
     const { name: id, root, recipes } = settings;
@@ -119,8 +121,9 @@ export class RecipeLoop {
     else lease.signal.addEventListener("abort", onLost, { once: true });
     const paths = pathsOf(root, recipe);
     const id = `${name}/${number}`;
+    const clients = { client: this.#client, witness: this.#witness };
     try {
-      await hold({ log: this.#log, number, id, lease, paths, witness: this.#witness, random, durationMs });
+      await hold({ log: this.#log, number, id, lease, paths, ...clients, random, durationMs });
     } catch (error) {
       this.#fail(`holding the ${recipe}: ${textOf(error)}`);
     }

@@ -11,13 +11,15 @@ export interface HoldOptions {
   readonly id: string;
   readonly lease: Lease;
   readonly paths: ReturnType<typeof pathsOf>;
+  /** The client that acquired the lease. */
+  readonly client: Client;
   /** A client whose session is independent of the lease. */
   readonly witness: Client;
   readonly random: Seeded;
   readonly durationMs: number;
 }
 
-/** The errors that an unfenced write may reject with while servers fail and recover. */
+/** The errors that a read or an unfenced write may reject with while servers fail and recover. */
 const expected = new Set(["CONNECTION_LOSS", "TIMEOUT", "SESSION_EXPIRED"]);
 
 const abortWithinMs = 10_000;
@@ -36,10 +38,12 @@ export function isAlive(lease: Lease): boolean {
 }
 
 /**
- * Holds a lease for a while or until it is lost. Meanwhile it records that the lease is valid and makes fenced writes.
+ * Holds a lease for a while or until it is lost. It reads the register, and then repeatedly records that the lease is
+ * valid and makes fenced writes.
  */
 export async function hold(options: HoldOptions): Promise<void> {
   const { lease, random, durationMs } = options;
+  await read(options);
   const until = performance.now() + durationMs;
   let writes = 0;
   do {
@@ -51,6 +55,17 @@ export async function hold(options: HoldOptions): Promise<void> {
   await waitForAbortIfLost(lease);
   // Simulates the last write of a long job, or the write of a holder that missed the loss of its lease.
   if (durationMs > longMs || lease.signal.aborted) await writeFenced(options, ++writes);
+}
+
+/** Reads the register without a sync. It must be the first request, because a write brings the server up to date. */
+async function read({ log, number, lease, paths, client }: HoldOptions): Promise<void> {
+  if (!isAlive(lease)) return;
+  try {
+    const { stat } = await client.get(paths.register, { timeoutMs: 2_000 });
+    if (isAlive(lease)) log.add({ kind: "read", hold: number, zxid: String(stat.mzxid) });
+  } catch (error) {
+    if (!(error instanceof QuorateError && expected.has(error.code))) throw error;
+  }
 }
 
 /** An invalid lease must abort its signal, unless responses that were still unread make it valid again. */

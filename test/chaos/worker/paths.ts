@@ -7,7 +7,7 @@ export function pathsOf(
 ): Readonly<Record<"lock" | "register" | "entries" | "claims", string>> {
   return {
     lock: `${root}/${recipe}`,
-    /** The target of fenced writes. Each write also creates an entry. */
+    /** The target of fenced writes and of the holders' reads. Each write also creates an entry. */
     register: `${root}/${recipe}-register`,
     entries: `${root}/${recipe}-entries`,
     /** The target of the witness's unfenced writes, whose zxids mark the moments at which a lease was valid. */
