@@ -1,0 +1,59 @@
+import { connect, wireDriver } from "@quorate/core";
+import { Mutex } from "@quorate/lock";
+import { Queue } from "@quorate/sync";
+import { simulate, type World } from "@quorate/testing/simulation";
+import { expect, it } from "vitest";
+import { runs } from "./support/runs.ts";
+import { withholdingTransport } from "./support/withholding-transport.ts";
+
+async function setUp(world: World, version = "3.9.6") {
+  const { connectString } = world.ensemble({ members: 1, version });
+  const { transport, ...link } = withholdingTransport();
+  const client = await connect(connectString, { driver: wireDriver({ transport }) });
+  return { ...link, client, other: await connect(connectString) };
+}
+
+it.for(["3.9.6", "3.5.10"])(
+  "a client of ZooKeeper %s polls for late znodes only for a minute after a lost create",
+  (version) =>
+    simulate(runs(1), async (world) => {
+      const { client, other, requests, withhold } = await setUp(world, version);
+      const requestsIn = async (duration: "70s" | "10m"): Promise<number> => {
+        await world.run("2s");
+        requests.length = 0;
+        await world.run(duration);
+        return requests.length;
+      };
+      await client.create("/lock");
+      const mutex = new Mutex(client, "/lock");
+      await mutex.run(() => {});
+      expect(await requestsIn("10m")).toBe(0);
+
+      const [applyLate] = await Promise.all([withhold("create2"), mutex.run(() => {})]);
+      applyLate();
+      // Twelve listings, and the late znode's `exists` and `delete`.
+      expect(await requestsIn("70s")).toBe(14);
+      expect(await other.children("/lock")).toEqual([]);
+      expect(await requestsIn("10m")).toBe(0);
+    }),
+);
+
+it("a late claim of an aborted take() does not hide its item while the consumer holds another one", () =>
+  simulate(runs(1), async (world) => {
+    const { client, other, withhold } = await setUp(world);
+    const queue = new Queue<number>(client, "/queue");
+    await queue.put(1);
+    await queue.put(2);
+    const first = await queue.take();
+    await world.run("2s");
+
+    const abort = new AbortController();
+    const withheld = withhold("multi").finally(() => abort.abort());
+    await expect(queue.take({ signal: abort.signal })).rejects.toMatchObject({ code: "ABORTED" });
+    await world.run("3s");
+    (await withheld)();
+    await world.run("1s");
+
+    expect((await new Queue(other, "/queue").take({ timeoutMs: 10_000 })).value).toBe(2);
+    await first.ack();
+  }));
