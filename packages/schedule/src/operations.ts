@@ -117,6 +117,8 @@ export class ScheduleOperations {
     return this.#value.change(op, options, async (write, callOptions) => {
       const base = await this.#read(op, callOptions).catch((error: unknown) => Promise.reject(asNotApplied(error)));
       const control = decodeControl(base);
+      // A paused server may have applied a lost attempt just before its retry, which then had a version conflict.
+      if (control !== undefined && isIn?.(control) === true) return control;
       // Any change replaces invalid data.
       const next = apply(control ?? noControl) ?? (control === undefined ? noControl : undefined);
       if (next === undefined) return control;
