@@ -1,11 +1,13 @@
+import { CreateMode, type Operation } from "@quorate/protocol";
 import { describe, expect, test } from "vitest";
 import { scenarios } from "./scenarios/index.ts";
 import { type Fault, type FaultName, faults } from "./support/faults.ts";
+import { changesZnodes } from "./support/late-write.ts";
 import { describeOperation } from "./support/link.ts";
 import { type Recovery, samplePairs } from "./support/pairs.ts";
 import { type CaseResult, type Injection, runCase } from "./support/run-case.ts";
 import type { Scenario } from "./support/scenario.ts";
-import { allFaults, type VariantName, variants } from "./support/variants.ts";
+import { allFaults, lateWrites, type VariantName, variants } from "./support/variants.ts";
 
 /** Runs each scenario once for every fault at every request that it sends. test/README.md describes the variables. */
 
@@ -20,12 +22,28 @@ function isSelected(only: string | undefined, name: string): boolean {
 function faultsOf({ holdsLeases, keeps }: Scenario, name: VariantName): readonly FaultName[] {
   const { faults: usual, impossible = [] } = variants[name];
   const possible = allFaults.filter((fault) => !impossible.includes(fault));
+  if (onlyFault === "withheld") return possible.filter((fault) => lateWrites.includes(fault));
   if (onlyFault) return possible.filter((fault) => fault === onlyFault);
   if (extent === "quick") return holdsLeases === true ? ["throttled-long"] : [];
   if (extent === "full") return possible;
   if (name !== "default") return usual;
   if (keeps !== undefined) return [...usual, "abandoned-before", "abandoned-after"];
   return holdsLeases === true ? [...usual, "partition"] : usual;
+}
+
+/** The late writes of the default run: all of a few scenarios, and each ephemeral create of the others. */
+function isInSample({ samplesLateWrites }: Scenario, { moment }: Fault, request: Operation): boolean {
+  if (moment === undefined || samplesLateWrites === true) return true;
+  const parts = "operations" in request ? request.operations : [request];
+  const modes: readonly number[] = [CreateMode.ephemeral, CreateMode.ephemeralSequential];
+  return moment === "idle" && parts.some((part) => "flags" in part && modes.includes(part.flags));
+}
+
+/** Whether the client retries the write before the fault's request. The other moments cover that. */
+function isPastRetry({ moment }: Fault, following: readonly Operation[] | undefined): boolean {
+  if (typeof moment !== "number") return false;
+  const next = following?.slice(0, moment);
+  return next !== undefined && (next.length < moment || next.some(changesZnodes));
 }
 
 /** The pair of faults that `SWEEP_CASE` names, as in `response-lost+abort/3+5`. */
@@ -58,14 +76,18 @@ async function sweep(scenario: Scenario, variant: VariantName): Promise<string[]
   expect(requests).not.toEqual([]);
   const matters = extent === "full" || onlyRequest ? undefined : variants[variant].requests;
   const recoveries: Recovery[] = [];
+  /** The requests after each withheld write, by its number. */
+  const following = new Map<number, readonly Operation[]>();
   for (const name of faultsOf(scenario, variant).filter(scenario.suffers ?? (() => true))) {
     const fault: Fault = faults[name];
     for (const [index, request] of requests.entries()) {
       const first = { name, at: index + 1 };
       if (fault.appliesTo?.(request) === false || matters?.(request, index) === false) continue;
-      if (!isSelected(onlyRequest, String(first.at))) continue;
+      if (extent !== "full" && !onlyFault && !isInSample(scenario, fault, request)) continue;
+      if (!isSelected(onlyRequest, String(first.at)) || isPastRetry(fault, following.get(first.at))) continue;
       const result = await run(first);
       expect(result.requests[index]?.op, `${name}/${first.at}`).toBe(request.op);
+      if (fault.moment === "retry") following.set(first.at, result.requests.slice(first.at));
       if (result.violations.length === 0) recoveries.push({ first, requests: result.requests });
     }
   }

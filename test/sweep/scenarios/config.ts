@@ -22,6 +22,7 @@ export const configScenarios: readonly Scenario[] = [
   },
   {
     name: "ConfigWatcher that writes with a history",
+    samplesLateWrites: true,
     // These servers have only one-shot watches, so an open watcher can be denied its next one, and then closes.
     allows: (effect, { keepsWatches }) => (effect === "denial" && keepsWatches === true ? "CLOSED" : undefined),
     hasAcl: true,

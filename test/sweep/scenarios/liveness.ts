@@ -11,6 +11,7 @@ function kept(options: KeepOptions, more: Pick<Scenario, "unsupported"> = {}): S
     deletes: /^\/deep\/node/,
     keeps: /^\/deep\/[^/]*node[^/]*$/,
     survivesRestore: true,
+    samplesLateWrites: options.mode === "ephemeral" || options.mode === "container",
     ...more,
     start: (scene) => async () => {
       const { client, other, acl, opens, waits, until } = scene;
@@ -56,6 +57,7 @@ export const livenessScenarios: readonly Scenario[] = [
   },
   {
     name: "Group member that replaces an earlier one",
+    samplesLateWrites: true,
     hasAcl: true,
     keeps: /^\/group\/id$/,
     start(scene) {

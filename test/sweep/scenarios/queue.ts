@@ -23,6 +23,7 @@ function queued(
     name,
     hasAcl: true,
     recoversWrites: true,
+    samplesLateWrites: name === "Queue producer" || name === "Queue consumer that waits and acks",
     unsupported: ["3.4"],
     // A queue keeps its unused marker for the next transaction.
     lingersMs: 200,

@@ -106,6 +106,7 @@ export const scheduleScenarios: readonly Scenario[] = [
   },
   {
     name: "Schedule tool",
+    samplesLateWrites: true,
     start({ client, other, reads, writes, until }) {
       const theirs = new Schedule(other, path, { every: "1d" });
       const triggers = async (): Promise<number> => (await readSchedule(other, path))?.pendingTriggers?.length ?? 0;

@@ -4,6 +4,7 @@ import type { EmbeddedServer, EmbeddedServerOptions } from "@quorate/testing";
 import { MemoryTransport } from "../../../packages/testing/src/embedded/connection/memory-transport.ts";
 import { resolveServerOptions } from "../../../packages/testing/src/embedded/options.ts";
 import { ServerCore } from "../../../packages/testing/src/embedded/server-core.ts";
+import { changesZnodes, type LateWrite, type Moment } from "./late-write.ts";
 import { isWrite, type Link, type Request } from "./link.ts";
 import { sleep } from "./virtual-time.ts";
 
@@ -20,6 +21,8 @@ export interface FaultTarget {
   /** Reports that a restore has undone acknowledged writes. */
   readonly onRestored: () => void;
   readonly expireSession: () => void;
+  /** Keeps a copy of this request, which the server applies at that moment. */
+  readonly withhold: (moment: Moment) => LateWrite;
   /** Applies `action` to this request, and to all requests of the next `durationMs`. */
   readonly during: (durationMs: number, action: (request: Request) => void) => Promise<void>;
 }
@@ -43,6 +46,8 @@ export interface Fault {
   readonly isPartition?: boolean;
   /** Whether the server applies the request, and the client does not learn the result. */
   readonly losesResponse?: boolean;
+  /** When the server applies the lost request after all. */
+  readonly moment?: Moment;
   /** Default: every request. */
   readonly appliesTo?: (operation: Operation) => boolean;
   /** Resolves when the fault is over. */
@@ -96,6 +101,34 @@ function abandoning(loss: "drop" | "dropResponse"): Fault {
   };
 }
 
+/** A paused member receives the write, and applies it after the session has moved to another member. */
+function withholding(moment: Moment): Fault {
+  return {
+    effect: "disconnect",
+    losesResponse: true,
+    moment,
+    appliesTo: changesZnodes,
+    async inject({ request, link, client, abort, withhold }) {
+      request.drop();
+      await sleep(1);
+      const write = withhold(moment);
+      if (moment === "aborted") abort();
+      link.disconnect();
+      if (moment !== "aborted") return;
+      await sleep(2_000);
+      await client.whenConnected();
+      await write.apply("settled");
+    },
+  };
+}
+
+/** Before request 1, the write is not late. The reads of a view can delay the check of its outcome until request 12. */
+const requestNumbers = [2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12] as const;
+
+const withheldUntilRequest = Object.fromEntries(
+  requestNumbers.map((number) => [`withheld-until-request-${number}`, withholding(number)]),
+) as Record<`withheld-until-request-${(typeof requestNumbers)[number]}`, Fault>;
+
 export const faults = {
   "request-lost": losing("drop", "disconnect"),
   "response-lost": losing("dropResponse", "disconnect"),
@@ -143,6 +176,11 @@ export const faults = {
       link.disconnect();
     },
   },
+  "withheld-until-retry": withholding("retry"),
+  "withheld-until-in-use": withholding("in-use"),
+  "withheld-until-aborted": withholding("aborted"),
+  "withheld-until-idle": withholding("idle"),
+  ...withheldUntilRequest,
   "buffer-full": {
     effect: "full-buffer",
     async inject({ link }) {

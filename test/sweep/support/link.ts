@@ -86,6 +86,21 @@ export class Link implements Transport {
     for (const connection of this.connections) connection.drain();
   }
 
+  /**
+   * Sends a write on the current connection, and hides its response from the client.
+   * @returns its zxid, or undefined if the server rejects it
+   */
+  async sendUnnoticed(operation: Operation): Promise<bigint | undefined> {
+    const [connection] = this.connections;
+    if (connection === undefined) throw new Error("no connection for the late write");
+    const response = await connection.sendUnnoticed(operation);
+    const isRejected =
+      response.readInt32BE(12) !== 0 ||
+      (operation.op === "multi" && MultiResults.read(new Reader(response.subarray(headerBytes)))[0]?.op === "error");
+    this.log(() => `the late write ${isRejected ? "fails" : "succeeds"}`);
+    return isRejected ? undefined : response.readBigInt64BE(4);
+  }
+
   disconnect(): void {
     for (const connection of this.connections) connection.close(new Error("read ECONNRESET"));
   }
@@ -101,6 +116,7 @@ class Connection implements ByteStream {
   /** The writes that wait in the send buffer, while it is full. */
   #buffered: Uint8Array[] | undefined;
   #attempts = { turn: 0, count: 0 };
+  #onLateResponse: ((response: Buffer) => void) | undefined;
   #hasSentHandshake = false;
   #isWord = false;
   #hasSession = false;
@@ -159,6 +175,12 @@ class Connection implements ByteStream {
     this.#events.close(cause);
   }
 
+  sendUnnoticed(operation: Operation): Promise<Buffer> {
+    this.#link.log(() => `the server applies ${describeOperation(operation)}`);
+    this.#stream.write(encode(lateXid, operation));
+    return new Promise((resolve) => (this.#onLateResponse = resolve));
+  }
+
   #intercept(frame: Buffer): Uint8Array {
     let sent = framed(frame);
     const isHandshake = !this.#hasSentHandshake;
@@ -192,11 +214,10 @@ class Connection implements ByteStream {
   }
 
   #sendLate(): void {
-    const { late, session, log } = this.#link;
+    const { late, session } = this.#link;
     if (late?.sessionId !== session.id || !this.#isSending) return;
     this.#link.late = undefined;
-    log(() => `the server applies ${describeOperation(late.operation)}`);
-    this.#stream.write(encode(lateXid, late.operation));
+    void this.sendUnnoticed(late.operation);
   }
 
   #interceptWatches(request: Buffer): Uint8Array {
@@ -209,7 +230,8 @@ class Connection implements ByteStream {
   }
 
   #receive(frame: Buffer): void {
-    if (!this.#isReceiving || (this.#hasSession && frame.readInt32BE(0) === lateXid)) return;
+    if (!this.#isReceiving) return;
+    if (this.#hasSession && frame.readInt32BE(0) === lateXid) return this.#onLateResponse?.(Buffer.from(frame));
     const rewrite = this.#hasSession ? this.#rewrites.get(frame.readInt32BE(0)) : undefined;
     const response = rewrite === undefined ? frame : rewrite(frame);
     if (response === undefined) {

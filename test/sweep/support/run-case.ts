@@ -14,6 +14,8 @@ import type { Operation } from "@quorate/protocol";
 import { EmbeddedServer } from "@quorate/testing";
 import { vi } from "vitest";
 import { type Fault, type FaultName, type FaultTarget, faults } from "./faults.ts";
+import { LateWrite, type Moment } from "./late-write.ts";
+import { isStatedLimit } from "./late-write-limits.ts";
 import { describeOperation, Link, type Request } from "./link.ts";
 import { Neighbour } from "./neighbour.ts";
 import type { Scenario } from "./scenario.ts";
@@ -58,7 +60,11 @@ export async function runCase(spec: Case): Promise<CaseResult> {
   } finally {
     process.off("unhandledRejection", onRejection);
   }
-  return { requests: run.requests, violations: run.violations, timeline: () => run.timeline() };
+  const moments = (spec.injections ?? []).flatMap(({ name }) => (faults[name] as Fault).moment ?? []);
+  const violations = run.violations.filter(
+    (violation) => !moments.some((moment) => isStatedLimit(spec.scenario.name, moment, violation)),
+  );
+  return { requests: run.requests, violations, timeline: () => run.timeline() };
 }
 
 function mzxidAt(server: EmbeddedServer, path: string): string | undefined {
@@ -154,7 +160,7 @@ class Run implements Program {
     let isClosing = false;
     let revivesClosed = false;
     const lasting = new Set<(request: Request) => void>();
-    const target: Omit<FaultTarget, "request" | "during"> = {
+    const target: Omit<FaultTarget, "request" | "during" | "withhold"> = {
       link,
       server,
       serverOptions,
@@ -174,6 +180,7 @@ class Run implements Program {
       if (variant.hasIdentities === true) this.#checkAcl(operation, acl);
       for (const action of lasting) action(request);
       if (!isFirstRound) return;
+      stage.lateWrite?.beforeRequest(operation);
       if ("path" in operation) neighbour.observe(operation, operation.path.slice(chroot.length));
       const number = this.requests.push(operation);
       const name = injections.find(({ at }) => at === number)?.name;
@@ -186,7 +193,9 @@ class Run implements Program {
         await sleep(durationMs);
         lasting.delete(action);
       };
-      stage.addFault(fault, fault.inject({ ...target, request, during }));
+      const withhold = (moment: Moment): LateWrite =>
+        (stage.lateWrite = new LateWrite({ operation, moment, link, server, violations: this.violations }));
+      stage.addFault(fault, fault.inject({ ...target, request, during, withhold }));
       // A restore would undo the other client's writes too.
       if (fault.effect !== "restore") neighbour.start();
     };
@@ -211,6 +220,7 @@ class Run implements Program {
     if (scenario.keeps !== undefined || stage.has("restore")) await sleep(5_000);
     isFirstRound = false;
     await stage.faultsOver();
+    await stage.lateWrite?.finish();
     if (link.hasBlockedEventLoop) this.violations.unshift("a retry does not yield to the event loop");
     this.#checkIntact(server);
     await neighbour.close();
@@ -222,7 +232,8 @@ class Run implements Program {
       () => this.#deleteUnproven(server, other, injections),
     );
     const revival = this.#warnings.find((message) => message.includes("has revived"));
-    if (revival !== undefined && !stage.has("restore")) this.violations.push(`without a restore: ${revival}`);
+    if (revival !== undefined && !stage.has("restore") && stage.lateWrite === undefined)
+      this.violations.push(`without a restore: ${revival}`);
     if (this.violations.length > 0) return;
 
     if (!isClosed) {

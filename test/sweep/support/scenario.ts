@@ -13,6 +13,8 @@ export interface Scenario {
   readonly hasAcl?: boolean;
   /** Whether the client under test holds a lease while the other client waits for it, so that a partition matters. */
   readonly holdsLeases?: boolean;
+  /** Whether the default run applies each write late, at every moment, as `SWEEP=full` does for all scenarios. */
+  readonly samplesLateWrites?: boolean;
   /** Whether its writes find out what became of a lost request, and so resolve if the session survives. */
   readonly recoversWrites?: boolean;
   /** The code with which its writes may reject in addition to those of contract.ts, if any. */

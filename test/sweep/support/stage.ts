@@ -3,6 +3,7 @@ import { onAbort } from "@quorate/core/internal";
 import type { EmbeddedServer } from "@quorate/testing";
 import { allowedCodes, type CallKind } from "./contract.ts";
 import type { Effect, Fault } from "./faults.ts";
+import type { LateWrite } from "./late-write.ts";
 import type { Call, Held, Scenario, Scene } from "./scenario.ts";
 import type { Variant } from "./variants.ts";
 import { poll, sleep } from "./virtual-time.ts";
@@ -34,6 +35,8 @@ export class Stage {
   #injected: { readonly fault: Fault; readonly over: Promise<void> }[] = [];
   #partitionEndedAt = 0;
   readonly pending = new Set<object>();
+  /** The write that a fault has withheld in this round. */
+  lateWrite: LateWrite | undefined;
   readonly scene: Scene;
   readonly #options: StageOptions;
   #caller = new AbortController();
@@ -56,14 +59,14 @@ export class Stage {
       client,
       other,
       acl,
-      waits: (call) => this.#call("waiting", call),
+      waits: async (call) => this.#use(await this.#call("waiting", call)),
       reads: (call, check) => this.#read(call, check),
       writes: (call, applied) => this.#write(call, applied),
       cleans: async (call) => void (await this.#call("cleanup", call)),
       opens: async (call) => {
         const opened = await this.#call("waiting", call);
         this.#cleanups.push(() => this.#call("cleanup", () => opened.close()));
-        return opened;
+        return this.#use(opened);
       },
       runs: (call) => this.#loop(call, call),
       watches: <T>(call: Call<AsyncIterable<T>>) => {
@@ -78,6 +81,7 @@ export class Stage {
       work: async () => {
         // Long enough for a lease to start watching its znode.
         await sleep(200);
+        await this.#use(undefined);
         if (this.#injected.some(({ fault }) => fault.isPartition === true)) await this.faultsOver();
       },
       releases: async (lease) => {
@@ -143,6 +147,7 @@ export class Stage {
     this.#hasLoopEnded = false;
     this.#isUndone = false;
     this.#injected = [];
+    this.lateWrite = undefined;
     await round().catch((error: unknown) => this.#report(error));
     this.#ending.abort();
     this.abort();
@@ -201,6 +206,7 @@ export class Stage {
       const isAborted = kind !== "cleanup" && signal.aborted && codeOf(error) === "ABORTED";
       if (!isAborted && !allowed.includes(codeOf(error)) && !this.#isUndone) violations.push(description);
       const mayRetry = kind !== "write" || (error as { readonly outcome?: string }).outcome !== "unknown";
+      if (!mayRetry && this.lateWrite !== undefined) this.lateWrite.isOutcomeUnknown = true;
       if (isAborted && !caller.aborted && mayRetry) return this.#call(kind, call, source);
       throw new Interrupted(description, { cause: error });
     }
@@ -218,6 +224,8 @@ export class Stage {
       const times = applied === undefined ? undefined : Number(await applied());
       if (times === undefined || expected.includes(times) || this.#isUndone) return;
       this.#options.violations.push(`${sourceOf(call)} ${outcome}, but the server applied it ${times} times`);
+      // The scenario's later expectations would only repeat this violation.
+      throw new Interrupted();
     };
     const result = await this.#call("write", call).catch(async (error: Interrupted) => {
       // A write that continues in the background shows only after the fault.
@@ -228,6 +236,15 @@ export class Stage {
       throw error;
     });
     await check("resolves", [1]);
+    return this.#use(result);
+  }
+
+  /** Keeps a call's result in use while the client deals with a late write. A lease must outlast that. */
+  async #use<T>(result: T): Promise<T> {
+    if (this.lateWrite === undefined) return result;
+    const wasHeld = isHeld(result as Held);
+    await this.lateWrite.hold();
+    if (wasHeld && !isHeld(result as Held)) this.#options.violations.push("a lease is lost after a late write");
     return result;
   }
 
@@ -249,7 +266,7 @@ export class Stage {
       if (this.#hasLoopEnded || this.#caller.signal.aborted || this.has("close")) throw new Interrupted();
       return condition();
     });
-    if (hasConverged) return;
+    if (hasConverged) return this.#use(undefined);
     throw new Error(`never converges: ${sourceOf(condition)}`);
   }
 

@@ -22,6 +22,8 @@ export interface Variant {
 
 export const allFaults = Object.keys(faults) as FaultName[];
 
+export const lateWrites = allFaults.filter((name) => (faults[name] as Fault).moment !== undefined);
+
 /** The request of `holdUnderFault()`. */
 const isHolding = (operation: Operation): boolean => operation.op === "exists" && operation.path === "/";
 
@@ -49,7 +51,8 @@ const table = {
     keepsWatches: true,
     faults: ["timeout-after"],
     requests: isWrite,
-    impossible: ["read-only"],
+    // Keeper cannot resume a session, which a late write needs.
+    impossible: ["read-only", ...lateWrites],
   },
 } satisfies Record<string, Variant>;
 
