@@ -96,6 +96,7 @@ describe("a waiter that reconnects to a lagging server", () => {
 it.for([
   { extraLockPatterns: ["__READ__", "__WRIT__"], hasEarlierWriter: false },
   { extraLockPatterns: ["__READ__", "__WRIT__"], hasEarlierWriter: true },
+  { extraLockPatterns: ["-__READ__", "-__WRIT__"], hasEarlierWriter: false },
   { extraLockPatterns: ["__"], hasEarlierWriter: false },
 ])("a mutex waits for a writer that has downgraded: %j", ({ extraLockPatterns, hasEarlierWriter }) =>
   simulate(runs(1), async (world) => {

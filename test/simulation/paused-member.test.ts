@@ -1,4 +1,5 @@
 import { connect, wireDriver } from "@quorate/core";
+import { EphemeralNode } from "@quorate/liveness";
 import { Mutex } from "@quorate/lock";
 import { Queue } from "@quorate/sync";
 import { simulate, type World } from "@quorate/testing/simulation";
@@ -57,3 +58,35 @@ it("a late claim of an aborted take() does not hide its item while the consumer 
     expect((await new Queue(other, "/queue").take({ timeoutMs: 10_000 })).value).toBe(2);
     await first.ack();
   }));
+
+it("put() adds no item after it has rejected with TOO_LARGE, although a lost attempt arrives late", () =>
+  simulate(runs(1), async (world) => {
+    const { client, withhold } = await setUp(world);
+    const queue = new Queue(client, "/queue");
+    await queue.put("first");
+    const rejection = expect(queue.put("x".repeat(2_000))).rejects.toMatchObject({ code: "TOO_LARGE" });
+    const applyLate = await withhold("multi");
+    await withhold("multi");
+    await withhold("multi");
+    await rejection;
+    applyLate();
+    await world.run("1s");
+    expect(await queue.size()).toBe(1);
+  }));
+
+it.for(["deleted", "taken over"])("a late znode of a closed EphemeralNode is deleted if its first one was %s", (end) =>
+  simulate(runs(1), async (world) => {
+    const { client, other, withhold } = await setUp(world);
+    const [applyLate, node] = await Promise.all([withhold("create2"), EphemeralNode.keep(client, "/node")]);
+    const successor = end === "taken over" ? await EphemeralNode.keep(other, "/node") : undefined;
+    await world.run("1s");
+    const deleting = successor === undefined ? other.delete("/node") : undefined;
+    await Promise.all([deleting, node.close()]);
+    await successor?.close();
+    applyLate();
+    await world.run("1s");
+    expect(await other.exists("/node")).toBeDefined();
+    await world.run("9s");
+    expect(await other.exists("/node")).toBeUndefined();
+  }),
+);

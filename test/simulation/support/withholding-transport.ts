@@ -32,7 +32,7 @@ export function withholdingTransport() {
         const bytes = withLength(frame);
         const op = frame.readInt32BE(0) > 0 ? operationName(frame.readInt32BE(4)) : undefined;
         if (op !== undefined) requests.push(op);
-        if (pending === undefined || op !== pending.op) return stream.write(bytes);
+        if (pending === undefined || op !== pending.op || frame.includes("_sync_")) return stream.write(bytes);
         isLost = true;
         bytes.writeInt32BE(lateXid, 4);
         pending.resolve(() => current?.write(bytes));
@@ -42,7 +42,7 @@ export function withholdingTransport() {
       return { queuedBytes: 0, write: (chunk) => outgoing.push(chunk, send), destroy: () => stream.destroy() };
     },
   };
-  /** Loses the next request of this kind, and resolves with a function that applies it. */
+  /** Loses the next request of this kind, except a quorum sync, and resolves with a function that applies it. */
   const withhold = (op: string) => new Promise<() => void>((resolve) => (pending = { op, resolve }));
   return { transport, requests, withhold };
 }

@@ -147,7 +147,7 @@ export const syncScenarios: readonly Scenario[] = [
           (call) => mine.compareAndSet(seen, -1, call),
           async () => (await stored()) === -1,
         );
-        expect(swapped).toBe(true);
+        expect(swapped, "swapped").toBe(true);
       };
     },
   },

@@ -38,6 +38,16 @@ const limits: Readonly<Record<string, Limit>> = {
     moments: [4, 5, "retry"],
     violation: /^mine\.(increment|decrement|add|subtract|update)\(.* resolves, but the server applied it 2 times$/,
   },
+  "compareAndSet() reports a conflict with its own write": {
+    scenario: /^SharedValue that writes$/,
+    moments: [3, 4, 5, "retry"],
+    violation: /swapped: expected false to be true/,
+  },
+  "a kept container yields its path to its own write": {
+    scenario: /^EphemeralNode in mode container$/,
+    moments: [3, 4, "retry"],
+    violation: /^(never converges: node\.isPresent|remains: znode \/deep\/node$)/,
+  },
 };
 
 export function isStatedLimit(scenario: string, moment: Moment, violation: string): boolean {

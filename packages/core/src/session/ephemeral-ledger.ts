@@ -214,6 +214,15 @@ export class EphemeralLedger {
   }
 
   /**
+   * Records that a read has found no znode of this session. That is proof unless a create's outcome is unknown. Call it in
+   * the order of the responses.
+   */
+  foundMissing(path: string): void {
+    const entry = this.#owned.get(path);
+    if (entry?.isConfirmed === true || entry?.isDisputed === true) this.deleted(path);
+  }
+
+  /**
    * Records a `deleted` event. It is proof only for a name that never repeats. Otherwise it may concern an earlier znode
    * at the path: a server that lags, or that restores the watches, can send it after the session's next create.
    */

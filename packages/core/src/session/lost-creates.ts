@@ -1,5 +1,7 @@
+import type { Operation, Reply } from "@quorate/protocol";
 import { pause } from "../async/abort.ts";
 import { inBackground } from "../diagnostics/callers.ts";
+import { NoNodeError } from "../errors/server-errors.ts";
 import { parentPath, prefixesOf } from "../znode/path.ts";
 import { listSiblings } from "./list-ephemerals.ts";
 import { deleteIfOrphaned, type ResumedSession } from "./revived-ephemerals.ts";
@@ -32,6 +34,16 @@ export class LostCreates {
     return [path, ...prefixesOf(path)].some((requested) => this.#checks.has(requested));
   }
 
+  /** Updates the ledger from a read of such a path. An outdated entry would pass a late znode off as a live one. */
+  observe({ path }: Operation<"exists">, reply: Promise<Reply<"exists">>): void {
+    if (!this.#checks.has(path)) return;
+    const { ephemerals, sessionId } = this.#session;
+    reply.then(
+      ({ stat }) => stat.ephemeralOwner !== sessionId && ephemerals.foundMissing(path),
+      (error) => error instanceof NoNodeError && ephemerals.foundMissing(path),
+    );
+  }
+
   async #poll(): Promise<void> {
     const session = this.#session;
     do {
@@ -58,6 +70,6 @@ export class LostCreates {
 
   async #deleteLate(existing: readonly string[]): Promise<void> {
     const late = existing.filter((path) => this.mayCreate(path) && !this.#session.ephemerals.mayOwn(path));
-    await Promise.all(late.map((path) => deleteIfOrphaned(this.#session, path)));
+    await Promise.all(late.map((path) => deleteIfOrphaned(this.#session, path, "late")));
   }
 }

@@ -164,12 +164,16 @@ async function findExisting(
 async function deleteAmong(session: ResumedSession, existing: readonly string[]): Promise<boolean> {
   const { ephemerals: ledger } = session;
   const paths = existing.filter((path) => !ledger.mayOwn(path) || ledger.isDisputed(path));
-  await Promise.all(paths.map((path) => deleteIfOrphaned(session, path)));
+  await Promise.all(paths.map((path) => deleteIfOrphaned(session, path, "revived")));
   return paths.length > 0;
 }
 
-/** Deletes a znode that belongs to the session, but is missing from its ledger. */
-export async function deleteIfOrphaned(session: ResumedSession, path: string): Promise<void> {
+/** Deletes a znode that belongs to the session, but is missing from its ledger. `cause` is for the log. */
+export async function deleteIfOrphaned(
+  session: ResumedSession,
+  path: string,
+  cause: "revived" | "late",
+): Promise<void> {
   const found = await catchNoAuth(ignoreNoNode(session.request({ op: "exists", path, watch: false })));
   if (found === "unreadable") {
     // Without read permission, only the server's list or a unique name proves that the znode belongs to this session.
@@ -181,14 +185,16 @@ export async function deleteIfOrphaned(session: ResumedSession, path: string): P
   if (session.ephemerals.mayOwn(path)) {
     return session.logger.warn(`left ${path} in place: it may have been deleted earlier, but it may also be in use`);
   }
-  const cause = session.lostCreates?.mayCreate(path) ? "a late write" : "a restore from a backup";
+  const origin = cause === "late" ? "a late write has created" : "a restore from a backup has revived";
   try {
     await session.request({ op: "delete", path, version: found === "unreadable" ? -1 : found.stat.version });
-    session.logger.warn(`deleted ${path}: it was released earlier, and ${cause} has revived it`);
+    session.logger.warn(
+      `deleted ${path}: ${cause === "late" ? "it is unused" : "it was released earlier"}, and ${origin} it`,
+    );
   } catch (error) {
     if (error instanceof NoNodeError) return;
-    if (error instanceof BadVersionError) return deleteIfOrphaned(session, path);
+    if (error instanceof BadVersionError) return deleteIfOrphaned(session, path, cause);
     if (isTransientAcrossSessions(error) || !session.connected) throw error;
-    session.logger.error(`failed to delete ${path}, which ${cause} has revived`, { error });
+    session.logger.error(`failed to delete ${path}, which ${origin}`, { error });
   }
 }

@@ -217,6 +217,7 @@ export class SessionCore implements Route, SessionLink {
       op === "create2" || op === "create" || op === "delete" || op === "multi"
         ? this.ephemerals.send(operation as Operation, () => this.#session.request(operation))
         : this.#session.request(operation);
+    if (op === "exists") this.lostCreates.observe(operation as Operation<"exists">, reply as Promise<Reply<"exists">>);
     this.#idleWaiter?.count(reply);
     return reply;
   }

@@ -2,7 +2,7 @@ import { InvalidArgumentError, type Lease } from "@quorate/core";
 import { defineCallOptions, defineOptions, invalidArgument, type OptionNames } from "@quorate/core/internal";
 import type { CallOptions, WaitQueue } from "@quorate/core/recipe";
 import { type LockOptions, lockOptions } from "../lock.ts";
-import { writeMarker } from "../read-write/layout.ts";
+import { readMarker, writeMarker } from "../read-write/layout.ts";
 
 /** The options that `Mutex` and `MultiLock` share. */
 export interface ExclusiveLockOptions extends LockOptions {
@@ -108,7 +108,9 @@ export function mutexQueue(path: string, options: ExclusiveLockOptions): WaitQue
     if (typeof pattern === "string" && pattern !== "") return;
     throw invalidArgument(`${name}[${index}]`, "a non-empty string", pattern, context);
   });
-  // A writer that downgrades leaves a reader at its position. The mutex's own contenders have none to report.
-  const sharesPositions = others.some((pattern: string) => writeMarker.endsWith(pattern));
+  // A downgrade or a nested hold leaves another znode at a holder's position. The mutex's own contenders have none to report.
+  const sharesPositions = [readMarker, writeMarker].some((marker) =>
+    others.some((pattern: string) => marker.endsWith(pattern) || pattern.endsWith(marker)),
+  );
   return { directory: path, marker: "lock-", others, sharesPositions, reportsSharedPositions: true };
 }

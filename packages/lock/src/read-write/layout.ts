@@ -2,7 +2,7 @@ import { nodeName } from "@quorate/core/internal";
 import { sortContenders, type WaitQueue } from "@quorate/core/recipe";
 
 /** Curator's markers for readers and writers, which share one wait queue. */
-const readMarker = "__READ__";
+export const readMarker = "__READ__";
 export const writeMarker = "__WRIT__";
 
 /** A reader waits for the nearest earlier writer. */

@@ -1,4 +1,5 @@
 import {
+  AbortedError,
   ConnectionLossError,
   NodeExistsError,
   NoNodeError,
@@ -70,6 +71,8 @@ export class BatchLimit {
 export class Marker {
   readonly session: Session;
   readonly path: string;
+  /** The number of claims and puts that have acquired it from its pool. */
+  users = 0;
   readonly #layout: Layout;
   #state: "new" | "open" | "unusable" = "new";
   /** Whether the znode was created, or may have been. */
@@ -146,11 +149,11 @@ export class Marker {
         if (error instanceof ConnectionLossError) {
           if (error.outcome === "not-applied") continue;
           lost = error;
-          committed = await this.#recover(lost, tag);
-          if (committed === undefined && ++losses >= maxLosses && bytes > smallRequestBytes)
-            throw this.#tooLarge(bytes, error);
+          const isLast = ++losses >= maxLosses && bytes > smallRequestBytes;
+          committed = await (isLast ? this.#fence(lost, tag, false) : this.#recover(lost, tag));
+          if (committed === undefined && isLast) throw this.#tooLarge(bytes, error);
         } else {
-          committed = lost && (await this.#fence(lost, tag));
+          committed = lost && (await this.#fence(lost, tag, error instanceof AbortedError && this.users === 1));
           if (committed === undefined) this.#fail(error);
         }
       }
@@ -171,13 +174,21 @@ export class Marker {
   /**
    * Makes the outcome of a lost transaction final, before its caller gives up. A paused server may have applied it since
    * the last check, and could do so for as long as the marker keeps its version.
+   *
+   * @param mayDelete whether no caller needs the marker any more
    */
-  async #fence(lost: ConnectionLossError, tag: Uint8Array): Promise<Committed | undefined> {
+  async #fence(lost: ConnectionLossError, tag: Uint8Array, mayDelete: boolean): Promise<Committed | undefined> {
     const { session, path, version } = this;
-    // The version skips one, which a claim would take as proof that the lost transaction was applied.
-    const skip = () => session.transaction().set(path, tagOf(0), { version }).set(path, tagOf(0)).commit();
-    await determineOutcome(session, lost, () => skip().catch((error) => isConflict(error) || Promise.reject(error)));
-    const committed = await this.#recover(lost, tag);
+    if (mayDelete) this.#state = "unusable";
+    const write = (): Promise<unknown> => {
+      const transaction = session.transaction();
+      if (mayDelete) transaction.delete(path, { version });
+      // This skips the next version, which a claim would take as proof that the lost transaction was applied.
+      else transaction.set(path, tagOf(0), { version }).set(path, tagOf(0));
+      return transaction.commit().catch((error) => (isConflict(error) ? "conflict" : Promise.reject(error)));
+    };
+    const result = await determineOutcome(session, lost, write);
+    const committed = result === "conflict" ? await this.#recover(lost, tag) : undefined;
     if (committed === undefined) this.#version = version + 2;
     return committed;
   }
@@ -220,7 +231,6 @@ const lingerMs = 200;
 export class MarkerPool {
   readonly #layout: Layout;
   readonly #prefix: string;
-  readonly #users = new Map<Marker, number>();
   #current: Marker | undefined;
   /** Removes the current marker while it is unused. */
   #timer: ReturnType<typeof setTimeout> | undefined;
@@ -234,14 +244,12 @@ export class MarkerPool {
     if (this.#current?.session === session && !this.#current.isUnusable) timers.clearTimeout(this.#timer);
     else this.#current = new Marker(session, this.#layout, this.#prefix);
     this.#timer = undefined;
-    this.#users.set(this.#current, (this.#users.get(this.#current) ?? 0) + 1);
+    this.#current.users++;
     return this.#current;
   }
 
   release(marker: Marker): void {
-    const users = (this.#users.get(marker) ?? 0) - 1;
-    if (users > 0) return void this.#users.set(marker, users);
-    this.#users.delete(marker);
+    if (--marker.users > 0) return;
     if (marker !== this.#current || marker.isNew || marker.isUnusable || marker.session.signal.aborted)
       return void marker.remove();
     this.#timer = timers.setTimeout(() => void marker.remove(), lingerMs);
