@@ -68,3 +68,13 @@ test("run() avoids a broken instance again after a common outage", async () => {
   });
   expect(failedShare).toBeLessThan(0.01);
 });
+
+test.for([2, 3, 4])("run() avoids the broken one of %i instances between repeated short outages", async (count) => {
+  const { failedShare } = await callFleet({
+    count,
+    load: 0.2,
+    isBroken: (port, atMs) => (port === 1 && atMs >= 10_000) || atMs % 60_000 >= 50_000,
+  });
+  // The outages take a sixth of the time. The broken instance gets its share of the calls for about as long again.
+  expect(failedShare).toBeLessThan(1 / 6 + 1 / 4 / count);
+});
