@@ -211,7 +211,7 @@ const projects: readonly Project[] = [
       // Need NestJS.
       "test/embedded/{memory,stops}.test.ts",
       // Need the native driver.
-      "test/embedded/{ephemeral-limit,lease-options,no-resumption}.test.ts",
+      "test/embedded/{ephemeral-limit,lease-options,no-resumption,registry-traffic}.test.ts",
     ],
     globalSetup: [sharedEmbedded],
   },

@@ -1,6 +1,6 @@
 /**
  * Every process of a fleet pays for its views, so the cost of one event must not grow with the fleet. Only a load and a
- * reconnect may.
+ * reconnect may, and a new or removed service name.
  */
 
 import { ConfigTree } from "@quorate/config";
@@ -25,6 +25,8 @@ interface View {
   readonly isFirst?: true;
   /** Whether the view watches one entry only, and so receives no events for the others. */
   readonly isSingle?: true;
+  /** Whether the view watches only the list of names: a join or a leave costs a listing, and a change nothing. */
+  readonly lists?: true;
 }
 
 const uuid = (id: string): string => `00000000-0000-4000-8000-00000000${id}`;
@@ -58,6 +60,7 @@ const views: Readonly<Record<string, View>> = {
   "services()": {
     entry: (id) => [`/services/service-${id}`, ""],
     open: (client) => new ServiceRegistry(client).services(),
+    lists: true,
   },
   "Dubbo's discover()": {
     entry: (id) => [`/dubbo/a.Orders/providers/${encodeURIComponent(`dubbo://host-${id}:20880/a.Orders`)}`, ""],
@@ -167,13 +170,19 @@ async function costsOf(view: View, size: number): Promise<Costs> {
 
 test.for(Object.entries(views))("%s costs the same for an event at 10 and at 1,000 entries", async ([, view]) => {
   const [small, large] = [await costsOf(view, 10), await costsOf(view, 1_000)];
+  const listingBytes = view.lists ? 16_000 : 0;
   for (const event of events) {
-    if (view.isSingle === undefined) expect.soft(small[event].bytes, `bytes for a ${event}`).toBeGreaterThan(50);
+    if (view.lists && event === "change") expect.soft(large.change.bytes, "bytes for a change").toBe(0);
+    else if (view.isSingle === undefined) expect.soft(small[event].bytes, `bytes for a ${event}`).toBeGreaterThan(50);
     expect.soft(large[event].requests, `requests for a ${event}`).toBeLessThanOrEqual(small[event].requests + 1);
-    expect.soft(large[event].bytes, `bytes for a ${event}`).toBeLessThanOrEqual(small[event].bytes + 100);
+    expect
+      .soft(large[event].bytes, `bytes for a ${event}`)
+      .toBeLessThanOrEqual(small[event].bytes + listingBytes + 100);
   }
   // One listing of the large directory, for example by a poll after an event, costs more than this margin.
-  expect.soft(large.allRounds.bytes, "bytes for all events and polls").toBeLessThan(small.allRounds.bytes + 3_000);
+  expect
+    .soft(large.allRounds.bytes, "bytes for all events and polls")
+    .toBeLessThan(small.allRounds.bytes + 6 * listingBytes + 3_000);
   for (const { idle } of [small, large]) {
     expect.soft(idle.requests, "requests in 30 idle seconds").toBeLessThanOrEqual(70);
     expect.soft(idle.bytes, "bytes in 30 idle seconds").toBeLessThanOrEqual(12_000);

@@ -222,7 +222,7 @@ describe("discover()", () => {
     expect(await service.run(call)).toBe(2);
   });
 
-  test("shares one server-side watch among all services, and removes it with the last one", async () => {
+  test("shares one server-side watch among the views of a service, and removes it with the last one", async () => {
     const names = Array.from({ length: 40 }, (_, index) => `service-${index}`);
     await Promise.all(names.map((name, port) => theirs.register({ name, port: port + 1 })));
     await client.sync(basePath, { quorum: true });
@@ -231,7 +231,7 @@ describe("discover()", () => {
     expect(list.names).toEqual([...names].sort());
     expect(services.map((service) => portsOf(service)[0])).toEqual([...names, ...names].map((_, i) => (i % 40) + 1));
     const mine = await watchesOf(client);
-    expect(mine).toEqual([basePath]);
+    expect(mine.toSorted()).toEqual([basePath, ...names.map((name) => `${basePath}/${name}`).sort()]);
     await Promise.all([...services.slice(0, 79), list].map((each) => each.close()));
     await theirs.register({ name: "service-39", port: 100 });
     await eventually(() => expect(portsOf(services[79] as Service)).toEqual([40, 100]));

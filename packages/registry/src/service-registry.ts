@@ -74,8 +74,7 @@ const discoverOptions: OptionNames<DiscoverOptions> = defineCallOptions({
 
 /**
  * Service registration and discovery, compatible with Apache Curator's ServiceDiscovery. Each instance is a JSON znode
- * at `<basePath>/<name>/<id>`. A registry uses one server-side watch on the base path, and reads only the services that
- * it has discovered.
+ * at `<basePath>/<name>/<id>`. A registry watches and reads only the services that it has discovered.
  *
  * @typeParam Payload the schema's output type, which discovered instances have
  * @typeParam Input the schema's input type, which `register()` and `update()` accept

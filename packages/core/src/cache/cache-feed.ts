@@ -1,4 +1,5 @@
 import type { Stat } from "@quorate/protocol";
+import { pause } from "../async/abort.ts";
 import { onBehalfOf, recordCaller } from "../diagnostics/callers.ts";
 import { isPermanentError } from "../errors/classify.ts";
 import { AbortedError, ClosedError } from "../errors/client-errors.ts";
@@ -34,6 +35,9 @@ const maxRereadBytes = 2048;
 /** A resync always lists a root with up to this many children, because checking its stat first would cost more. */
 const maxCheapChildren = 32;
 
+/** With `namesOnly`, the pause after a listing, so that a burst of changes shares the next one: 250 ms for 1,000 names. */
+const pauseMsPerName = 0.25;
+
 /** Thrown by the read of a child while its parent's read waits for a retry, so that both are retried together. */
 const postponed = new Error("the parent znode has not been read yet");
 
@@ -42,6 +46,10 @@ export interface FeedOptions {
   /** Called after the initial load has started, whenever `isStale` has changed. */
   readonly onStaleChange: ((isStale: boolean) => void) | undefined;
   readonly onWatchEvent?: ((path: string) => void) | undefined;
+  /** Watches only the root's child list. Each change of it costs a listing, and other changes cost nothing. */
+  readonly namesOnly?: boolean | undefined;
+  /** Whether a feed on one-shot watches becomes stale, instead of ending, while its root is unreadable. */
+  readonly awaitsPermission?: boolean | undefined;
 }
 
 /**
@@ -86,6 +94,7 @@ export class CacheFeed {
   readonly #work: WorkQueue<Task>;
   readonly #awaitingIdle: (() => void)[] = [];
   readonly #onStaleChange: FeedOptions["onStaleChange"];
+  readonly #closing = new AbortController();
   #phase: Phase = "arming";
   #wasStale = true;
   /**
@@ -114,7 +123,7 @@ export class CacheFeed {
   readonly ended: Promise<Error | undefined>;
 
   constructor(reader: CacheReader, scope: CacheScope, store: NodeStore, options: FeedOptions) {
-    const { signal, onStaleChange, onWatchEvent } = options;
+    const { signal, onStaleChange, onWatchEvent, namesOnly = false, awaitsPermission = false } = options;
     this.#onStaleChange = onStaleChange;
     this.#reader = reader;
     this.#scope = scope;
@@ -134,13 +143,14 @@ export class CacheFeed {
       retryingChanged: () => this.#statusChanged(),
     });
     const { root, watchAt = root } = scope;
-    const mode = scope.maxDepth === 0 && watchAt === root ? "node" : "recursive";
+    const mode = namesOnly ? "children" : scope.maxDepth === 0 && watchAt === root ? "node" : "recursive";
     const onStatus = (): void => this.#statusChanged();
     const listener = (event: ZnodeEvent): void => {
       this.#handleEvent(event);
       if (this.isLive) onWatchEvent?.(event.path);
     };
-    this.#watch = reader.watch(root, { mode, watchAt, signal, listener, onStatus });
+    const onDenied = awaitsPermission ? (): void => this.#setRootUnlistable(true) : undefined;
+    this.#watch = reader.watch(root, { mode, watchAt, signal, listener, onStatus, onDenied });
     this.#list = new ListWatch(
       (path) => reader.watch(path, { mode: "children", onStatus }),
       () => this.schedule("check", root),
@@ -217,6 +227,7 @@ export class CacheFeed {
 
   #end(): void {
     this.#phase = "closed";
+    this.#closing.abort();
     this.#reader.aclPoller.remove(this.#poller);
     this.#list.setPath(undefined);
     this.#work.close();
@@ -261,6 +272,7 @@ export class CacheFeed {
       if (this.#scope.minDepth > 0 && this.#store.unreadable.size === 0) this.#list.setPath(undefined);
     }
     if (type === "resync") this.resync();
+    else if (this.#watch.mode === "children") this.schedule("check", path);
     else if (type === "deleted" && this.#isSafeToRemove(path)) this.#store.remove(path);
     else if (isStored(this.#scope, path)) this.schedule("read", path);
   }
@@ -302,6 +314,8 @@ export class CacheFeed {
       else if (task === "enter") await this.#enter(path, isRound);
       else if (task === "probe") await this.#probe(path);
       else await this.#compare(path, task === "visit");
+      const isCostly = task === "check" && this.#watch.mode === "children" && this.#store.size > maxCheapChildren;
+      if (isCostly) await pause(this.#store.size * pauseMsPerName, this.#closing.signal);
     } catch (error) {
       // A closed client ends the watch too, and that is not a failure.
       const isEnded = this.#phase === "closed" || error instanceof ClosedError;

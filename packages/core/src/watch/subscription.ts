@@ -16,6 +16,8 @@ export interface SubscriptionOptions {
   hasQuorum(): boolean;
   /** Called when `current` or `isRetrying` may have changed, other than by reading events. */
   readonly onStatus?: (() => void) | undefined;
+  /** See `HubWatchOptions.onDenied`. */
+  readonly onDenied?: (() => void) | undefined;
   /** Called once, when the subscription ends. */
   ended(subscription: Subscription): void;
 }
@@ -134,6 +136,13 @@ export class Subscription implements Watch {
   deliver(type: WatchEventType, path: string, zxid: bigint): void {
     if (this.#phase === "gap" || !isWithin(path, this.#scope)) return;
     this.#emit({ type, path: this.#options.toClient(path), zxid });
+  }
+
+  /** Call when the session has no read permission for the watched path. */
+  denied(error: Error): void {
+    if (this.#options.onDenied === undefined || this.#phase === "arming") return this.fail(error);
+    this.#options.onDenied();
+    this.disarmed();
   }
 
   fail(error: Error): void {

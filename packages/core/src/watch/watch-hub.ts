@@ -26,6 +26,8 @@ export interface HubWatchOptions extends WatchOptions {
    * Called when the subscription's `current` or `isRetrying` may have changed. May be called before `watch()` returns.
    */
   readonly onStatus?: (() => void) | undefined;
+  /** If set, it is called when one-shot watches lose read permission for the path, and they retry instead of failing. */
+  readonly onDenied?: (() => void) | undefined;
 }
 
 const defaultBufferSize = 1024;
@@ -147,7 +149,7 @@ export class WatchHub {
    * @throws InvalidArgumentError
    */
   watch(path: string, options: HubWatchOptions = {}): Subscription {
-    const { toClient = (same) => same, signal, listener, onStatus } = options;
+    const { toClient = (same) => same, signal, listener, onStatus, onDenied } = options;
     const context = { op: "watch", path: toClient(path) };
     checkCallOptions({ signal }, context);
     const { mode = "node", bufferSize = defaultBufferSize } = options;
@@ -167,6 +169,7 @@ export class WatchHub {
       toClient,
       listener,
       onStatus,
+      onDenied,
       hasQuorum: () => this.#context.link?.connected === true && this.#context.link.info?.readOnly !== true,
       ended: (subscription) => this.#watches.get(watchAt)?.leave(subscription),
     });

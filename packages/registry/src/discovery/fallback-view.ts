@@ -42,6 +42,10 @@ export class FallbackView extends StoredView implements Children {
     return this.#isEnded || this.source !== "server" || this.#cache?.stale === true;
   }
 
+  get unreadable(): readonly string[] | undefined {
+    return this.#cache?.unreadable;
+  }
+
   children(): readonly string[] {
     return this.store.names(this.#options.path);
   }

@@ -10,6 +10,7 @@ import {
   stoppable,
   timers,
   WaiterQueue,
+  warningLimiter,
 } from "@quorate/core/internal";
 import { type CallOptions, withDeadline } from "@quorate/core/recipe";
 import { type CallOutcome, InstanceStats, isTimeout, type ResolvedEjectionPolicy } from "../balancing/ejection.ts";
@@ -29,6 +30,9 @@ const waitOptions: OptionNames<CallOptions & { readonly atLeast?: number }> = de
   signal: true,
   timeoutMs: true,
 });
+
+/** Frequent errors can begin a pause every few seconds. */
+const pauseWarningIntervalMs = 60_000;
 
 export interface ServiceOptions<Payload> {
   readonly name: string;
@@ -74,9 +78,11 @@ export class Service<Payload = unknown> implements AsyncDisposable {
     this.name = options.name;
     this.#options = options;
     this.#cache = options.shared.cache;
-    this.#records = new InstanceStats(options.ejection, () =>
-      options.logger.warn(`pausing ejection for ${options.path}: more instances keep failing than may be ejected`),
-    );
+    const mayWarn = warningLimiter(pauseWarningIntervalMs);
+    this.#records = new InstanceStats(options.ejection, () => {
+      if (!mayWarn(timers.performance.now())) return;
+      options.logger.warn(`pausing ejection for ${options.path}: more instances keep failing than may be ejected`);
+    });
     this.#picker = new Picker({ ...options, records: this.#records });
     void this.#processChanges();
   }
@@ -145,14 +151,18 @@ export class Service<Payload = unknown> implements AsyncDisposable {
       const context = { op: "report", path: instance.path };
       throw invalidArgument("outcome", '"success", "failure" or "cancelled"', outcome, context);
     }
-    if (this.#cache.get(instance.path) === undefined) return;
+    const node = this.#cache.get(instance.path);
+    if (node === undefined) return;
     const isEjected = this.#records.reported(
       instance.path,
       outcome,
       this.#current.enabled.paths,
       timers.performance.now(),
     );
-    if (isEjected) this.#options.logger.warn(`temporarily ejecting ${instance.path} after repeated failures`);
+    if (!isEjected) return;
+    const { address, port, sslPort } = instanceIn(this.#options.entries.of(node)) ?? {};
+    const details = { address, port: port ?? sslPort };
+    this.#options.logger.warn(`temporarily ejecting ${instance.path} after repeated failures`, details);
   }
 
   /**
@@ -179,12 +189,15 @@ export class Service<Payload = unknown> implements AsyncDisposable {
 
   /**
    * Builds the URL of an instance, by default of a picked one, from its `uriSpec` or else from the scheme, address and
-   * port.
+   * port. Such a pick does not count as an outstanding call.
    *
    * @throws NoInstanceError; InvalidArgumentError if the registration does not yield a valid URL
    */
   resolve(instance?: ServiceInstance<Payload>, options: ResolveOptions = {}): URL {
-    return resolve(instance ?? this.pick() ?? this.#none(), options);
+    const chosen = instance ?? this.pick() ?? this.#none();
+    // The caller gets only the URL, and so can never report the end of this pick.
+    if (chosen !== instance) this.report(chosen, "cancelled");
+    return resolve(chosen, options);
   }
 
   /**
@@ -192,7 +205,7 @@ export class Service<Payload = unknown> implements AsyncDisposable {
    * merged. After a reconnect, it yields the changes that were missed. Ends when `signal` aborts, or when the service
    * or the client is closed.
    *
-   * @throws NoAuthError, during iteration, if read permission for the service is revoked
+   * @throws NoAuthError, during iteration, if the native driver has no read permission for an entry
    */
   watch(
     options: { readonly signal?: AbortSignal | undefined } = {},
@@ -230,6 +243,28 @@ export class Service<Payload = unknown> implements AsyncDisposable {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
+  }
+
+  /**
+   * The error for a pick that has returned nothing. Its message counts the entries by cause.
+   *
+   * @internal
+   */
+  noInstanceError(op: string): NoInstanceError {
+    const { path } = this.#options;
+    const { instances, invalid, enabled } = this.#current;
+    const { size, unreadable = [] } = this.#cache;
+    const counts = {
+      disabled: instances.length - enabled.instances.length,
+      invalid: invalid.length,
+      unreadable: unreadable.filter((entry) => entry !== path && this.#cache.get(entry) === undefined).length,
+      "filtered out": size - instances.length - invalid.length,
+      "filtered out by this call or the strategy": enabled.instances.length,
+    };
+    const causes = Object.entries(counts).flatMap(([cause, count]) => (count > 0 ? `${count} ${cause}` : []));
+    if (unreadable.includes(path)) causes.push(`${path} is unreadable`);
+    const reason = `${causes.join(", ") || "none is registered"}${this.stale ? " (the view is stale)" : ""}`;
+    return new NoInstanceError(`no instance of ${this.name} is available: ${reason}`, { op, path });
   }
 
   /** Resolves with undefined if the watch ends; rejects with the signal's reason. */
@@ -307,10 +342,6 @@ export class Service<Payload = unknown> implements AsyncDisposable {
   }
 
   #none(): never {
-    const { name } = this;
-    throw new NoInstanceError(`no instance of ${name} is available`, {
-      op: "pick",
-      path: this.#options.path,
-    });
+    throw this.noInstanceError("pick");
   }
 }

@@ -1,11 +1,12 @@
 import type { ChildrenCache, Client } from "@quorate/core";
-import { eagerDeletesAbove } from "@quorate/core/internal";
+import { awaitsPermission, eagerDeletesAbove, namesOnly } from "@quorate/core/internal";
 import { type CallOptions, type ErrorContext, withDeadline } from "@quorate/core/recipe";
 
 /** The reads that a cache and a `FallbackView` have in common. */
 export type Children = Pick<ChildrenCache, "size" | "stale" | "revision" | "get" | "entries" | "changes"> & {
   children(): readonly string[];
   readonly source?: InstanceSource;
+  readonly unreadable?: readonly string[] | undefined;
 };
 
 /**
@@ -47,16 +48,16 @@ interface CacheRef {
   users: number;
 }
 
-/** The reference-counted caches of one registry, one per path. A single server-side watch serves all of them. */
+/** The reference-counted caches of one registry, one per path. */
 export class SharedCaches {
   readonly #client: Client;
-  readonly #watchAt: string | undefined;
+  readonly #basePath: string | undefined;
   readonly #refs = new Map<string, CacheRef>();
 
-  /** @param watchAt a common ancestor of all requested paths; without it, each cache has its own watch */
-  constructor(client: Client, watchAt?: string) {
+  /** @param basePath its cache watches only the names of the services, and receives no events for their instances */
+  constructor(client: Client, basePath?: string) {
     this.#client = client;
-    this.#watchAt = watchAt;
+    this.#basePath = basePath;
   }
 
   /**
@@ -84,7 +85,13 @@ export class SharedCaches {
   #createRef(path: string, data: boolean): CacheRef {
     const controller = new AbortController();
     const { signal } = controller;
-    const options = { data, watchAt: this.#watchAt, signal, [eagerDeletesAbove]: smallCacheSize };
+    const options = {
+      data,
+      signal,
+      [eagerDeletesAbove]: smallCacheSize,
+      [awaitsPermission]: true,
+      [namesOnly]: path === this.#basePath,
+    };
     const opening = this.#client.cache(path, { ...options, mode: "children" });
     const ref = { opening, controller, users: 0 };
     this.#refs.set(path, ref);

@@ -157,7 +157,6 @@ export class DubboRegistry implements AsyncDisposable {
     this.#applicationsPath = applicationsPath;
     this.#client = client;
     this.#selector = selectorOf(options, {}, context);
-    // One watch on the root would report every provider and consumer of all interfaces.
     this.#caches = new SharedCaches(client);
     this.#discovery = new Discovery({
       chroot: chrootOf(client),
