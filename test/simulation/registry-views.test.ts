@@ -50,6 +50,19 @@ describe.for(["3.9.6", "3.5.10", "3.4.13"])("on ZooKeeper %s", (version) => {
     }),
   );
 
+  test("discover() removes departed instances while the service's directory is unreadable", () =>
+    simulate({ seed: 1 }, async (world) => {
+      const { admin, registry } = await setUp(world, version);
+      for (const port of [1, 2, 3]) await add(admin, "orders", port);
+      const orders = await registry.discover("orders");
+      await admin.setAcl("/services/orders", unreadable);
+      for (const port of [1, 2]) {
+        await admin.delete(`/services/orders/${port}`);
+        await world.run("1s");
+      }
+      expect(orders.instances).toMatchObject([{ port: 3 }]);
+    }));
+
   test("services() shares its listings among 200 names that are created one after another", () =>
     simulate({ seed: 1 }, async (world) => {
       const { admin, connectString } = await setUp(world, version);
@@ -100,7 +113,7 @@ test("the ejection warning has the instance's address, and repeated pauses are l
         orders.report({ path: `/services/orders/${port}` }, step % 50 < 40 ? "success" : "failure");
       await world.run(100);
     }
-    expect(warnings[0]).toMatchObject([expect.stringContaining("ejecting"), { address: "pod.test", port: 1 }]);
+    expect(warnings).toContainEqual([expect.stringContaining("ejecting"), { address: "pod.test", port: 1 }]);
     expect(warnings.filter(([message]) => message.startsWith("pausing ejection"))).toHaveLength(2);
   }));
 

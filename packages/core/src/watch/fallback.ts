@@ -33,6 +33,8 @@ export interface SourceContext {
   ): OneShot<Kind>;
   /** Called when one of the source's reads begins or ceases to be retried after a transient error. */
   retrying(isRetrying: boolean): void;
+  /** Called when a read is denied. If it returns true, the read is retried, and the other watches keep working. */
+  awaitsPermission?(error: NoAuthError): boolean;
 }
 
 /** Reports when one znode is created, changed and deleted. */
@@ -324,7 +326,8 @@ class WatchLoop<Kind extends OneShotKind> {
     }
     // This source ends with the session.
     if (link.signal.aborted) return;
-    if (isPermanentError(error)) {
+    const isAwaited = error instanceof NoAuthError && this.#context.awaitsPermission?.(error) === true;
+    if (isPermanentError(error) && !isAwaited) {
       this.#readings.failed(error);
       return this.#stopRetrying();
     }

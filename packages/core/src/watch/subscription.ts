@@ -142,7 +142,6 @@ export class Subscription implements Watch {
   denied(error: Error): void {
     if (this.#options.onDenied === undefined || this.#phase === "arming") return this.fail(error);
     this.#options.onDenied();
-    this.disarmed();
   }
 
   fail(error: Error): void {

@@ -263,7 +263,9 @@ export class Service<Payload = unknown> implements AsyncDisposable {
     };
     const causes = Object.entries(counts).flatMap(([cause, count]) => (count > 0 ? `${count} ${cause}` : []));
     if (unreadable.includes(path)) causes.push(`${path} is unreadable`);
-    const reason = `${causes.join(", ") || "none is registered"}${this.stale ? " (the view is stale)" : ""}`;
+    // A snapshot file and the views of Dubbo's interfaces do not track unreadable entries.
+    const none = this.#cache.unreadable === undefined ? "none is registered or readable" : "none is registered";
+    const reason = `${causes.join(", ") || none}${this.stale ? " (the view is stale)" : ""}`;
     return new NoInstanceError(`no instance of ${this.name} is available: ${reason}`, { op, path });
   }
 
