@@ -9,7 +9,7 @@ import { checkClient } from "./check-client.ts";
 import { cleanupTimeoutMs } from "./cleanup.ts";
 import { type DataAdapter, dataAdapter } from "./keep-alive/data-adapter.ts";
 import { replacedNode } from "./keep-alive/health-check.ts";
-import { Keeper } from "./keep-alive/keeper.ts";
+import { NodeKeeper } from "./keep-alive/node-keeper.ts";
 import { creationOf, type KeepOptions, type NodeState } from "./keep-alive/options.ts";
 
 /** Keeps a znode in existence across sessions. See {@link EphemeralNode.keep}. */
@@ -31,9 +31,9 @@ export function keepAlive(client: Client, path: string, data?: Data, options?: K
 export class EphemeralNode implements AsyncDisposable {
   /** The requested path. In sequential mode, `state.path` has the full name of the znode. */
   readonly path: string;
-  readonly #keeper: Keeper;
+  readonly #keeper: NodeKeeper;
 
-  private constructor(keeper: Keeper, path: string) {
+  private constructor(keeper: NodeKeeper, path: string) {
     this.path = path;
     this.#keeper = keeper;
   }
@@ -61,7 +61,7 @@ export class EphemeralNode implements AsyncDisposable {
     const replaced = (options as { readonly [replacedNode]?: EphemeralNode })[replacedNode];
     const health = replaced === undefined ? undefined : replaced.#keeper.health;
     const createNode = async (inner: CallOptions): Promise<EphemeralNode> => {
-      const keeper = new Keeper(client, creation, data, healthCheck, adapter, health);
+      const keeper = new NodeKeeper(client, creation, data, healthCheck, adapter, health);
       const removeListener = onAbort(inner.signal, () => void keeper.close("undo"));
       let error: Error | undefined;
       try {

@@ -24,7 +24,7 @@ import {
   encodeEndings,
   encodeRoster,
   endingOf,
-  isIn,
+  hasParticipant,
   type MemberData,
   memberPath,
   type Roster,
@@ -65,8 +65,8 @@ function nextStep({ ready, names }: BarrierState, name: string, size: number): E
   const { version } = ready;
   const roster = decodeRoster(ready.data);
   if (roster === undefined) return { kind: "opened-by-guest", czxid: ready.czxid, version };
-  if (isIn(roster, name)) return { kind: "passed", roster };
-  const [blocker] = names.filter((member) => isIn(roster, member));
+  if (hasParticipant(roster, name)) return { kind: "passed", roster };
+  const [blocker] = names.filter((member) => hasParticipant(roster, member));
   if (blocker === undefined) return { kind: "clear", roster, version };
   return roster.left.length > 0 ? { kind: "wait-for-next-round", blocker } : { kind: "join", roster, version };
 }

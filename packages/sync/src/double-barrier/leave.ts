@@ -10,7 +10,7 @@ import {
   encodeEndings,
   encodeRoster,
   endingOf,
-  isIn,
+  hasParticipant,
   memberPath,
   type Roster,
   type RoundEnding,
@@ -61,7 +61,7 @@ function nextLeaveStep(
     // A Curator or kazoo member deleted `ready` early, or an operator did.
     if (isPresent) return { kind: "delete" };
     if (!leaver.hasBegun) return { kind: "lost" };
-    const [blocker] = names.filter((member) => isIn(leaver.roster, member));
+    const [blocker] = names.filter((member) => hasParticipant(leaver.roster, member));
     return blocker === undefined || !waits ? { kind: "over", ending: undefined } : { kind: "wait", blocker };
   }
   const { version } = ready;
@@ -74,7 +74,7 @@ function nextLeaveStep(
   if (isPresent && !(isLowest && waits)) return { kind: "delete" };
   if (!waits) return { kind: "over", ending: undefined };
   const blocker = (isLowest ? others.at(-1) : others[0]) as string;
-  return isIn(roster, blocker)
+  return hasParticipant(roster, blocker)
     ? { kind: "wait", blocker }
     : { kind: "wait-in-round", blocker, readyCzxid: ready.czxid };
 }

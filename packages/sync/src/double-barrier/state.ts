@@ -93,7 +93,7 @@ export function decodeRoster(data: Uint8Array | null): Roster | undefined {
   return { round, size, members, guests, left };
 }
 
-export function isIn(roster: Roster, name: string): boolean {
+export function hasParticipant(roster: Roster, name: string): boolean {
   return Object.hasOwn(roster.members, name) || Object.hasOwn(roster.guests, name);
 }
 

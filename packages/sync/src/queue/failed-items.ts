@@ -22,10 +22,10 @@ import {
   compareItems,
   type ItemName,
   itemId,
-  moveTokens,
   parseItemId,
   parseItemName,
   recordToken,
+  tokenGeneratorForMove,
 } from "./item-name.ts";
 import type { Layout } from "./layout.ts";
 import { readItems, type SeenItem } from "./listed-item.ts";
@@ -165,7 +165,7 @@ export class FailedItems<Value> {
     if (!identifies(id, item, stat)) return undefined;
     const items = [{ priority: item.priority, delayMs: 0, data: data ?? new Uint8Array() }];
     const replaces = { path, version: stat.version, record: details && record };
-    const nextToken = moveTokens(item, stat, details?.key !== undefined);
+    const nextToken = tokenGeneratorForMove(item, stat, details?.key !== undefined);
     return { items, key: details?.key, replaces, nextToken, isSent: false };
   }
 

@@ -89,7 +89,7 @@ export function jobIdOf({ name, token }: ItemName, { czxid, ctime }: Pick<Stat, 
  * Returns a function that generates tokens for an item's move to or from the dead letters. They keep the job id and
  * advance the move digit, so that a late cleanup of an earlier record cannot delete the new one.
  */
-export function moveTokens(item: ItemName, stat: Stat, hasRecord: boolean): () => string {
+export function tokenGeneratorForMove(item: ItemName, stat: Stat, hasRecord: boolean): () => string {
   let digit = Number.parseInt(item.token?.[jobIdLength] ?? "0", moveDigits) || 0;
   return () => jobIdOf(item, stat) + (++digit % moveDigits).toString(moveDigits) + (hasRecord ? recordSuffix : "");
 }

@@ -5,7 +5,7 @@ import type { Claim, Completion, ReadItem } from "./claim.ts";
 import type { QueueClock } from "./clock.ts";
 import { type Details, encodeDetails } from "./details.ts";
 import { isQuotaExceeded } from "./errors.ts";
-import { type ItemNamer, jobIdOf, moveDigits, moveTokens } from "./item-name.ts";
+import { type ItemNamer, jobIdOf, moveDigits, tokenGeneratorForMove } from "./item-name.ts";
 import { freeingKey } from "./keys.ts";
 import type { Layout } from "./layout.ts";
 import type { Effects } from "./recorded-writes.ts";
@@ -84,7 +84,7 @@ export class Requeuer {
     const { acl } = layout;
     const directory = layout[destination.directory];
     const keepsKey = destination.directory === "items";
-    const nextToken = moveTokens(item, znode.stat, details !== undefined);
+    const nextToken = tokenGeneratorForMove(item, znode.stat, details !== undefined);
     let [lacksDetailsDirectory, countsRetry] = [false, keepsKey];
     for (let tries = 1; ; tries++) {
       const token = keepsKey ? (item.token ?? jobIdOf(item, znode.stat)) : nextToken();

@@ -10,8 +10,8 @@ import { drainOf } from "../../client/drain.ts";
 import type { Logger } from "../../diagnostics/logger.ts";
 import { LeaseLostError } from "../../errors/client-errors.ts";
 import type { Session } from "../../session/session.ts";
-import { waitForStop } from "../handover.ts";
 import { RunTimeout, settledSignal } from "../run-timeout.ts";
+import { waitForStop } from "../stop-callback.ts";
 import type { Lease } from "./lease.ts";
 import { LeaseView } from "./lease-view.ts";
 

@@ -49,7 +49,7 @@ interface RevisionResult {
  * Reconciles one znode with its desired state across sessions: present with the latest data, unless it is unhealthy or
  * closed. A single loop does all the work. Every event wakes the loop, which then checks what is due.
  */
-export class Keeper {
+export class NodeKeeper {
   readonly state: LatestValue<NodeState> = new LatestValue<NodeState>(
     { kind: "absent", reason: "starting" },
     () =>

@@ -1,8 +1,8 @@
 import { getEventListeners } from "node:events";
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
 import { LeaseLostError } from "../../src/errors/client-errors.ts";
-import { logLateError, resolveDrainTimeoutMs, waitForCallback, waitForStop } from "../../src/recipe/handover.ts";
 import { RunTimeout } from "../../src/recipe/run-timeout.ts";
+import { logLateError, resolveDrainTimeoutMs, waitForCallback, waitForStop } from "../../src/recipe/stop-callback.ts";
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
