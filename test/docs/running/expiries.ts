@@ -218,7 +218,10 @@ export const expiries: Readonly<Record<string, Expiry>> = {
     "/groups/workers/",
     reports(joins("/groups/workers/newcomer"), "newcomer"),
   ),
-  "docs/recipes/liveness.md#alive-suspected-dead": reports(joins("/alive/newcomer"), "/alive/newcomer alive"),
+  "docs/recipes/liveness.md#alive-suspected-dead": reports(
+    joins("/groups/workers/newcomer"),
+    "/groups/workers/newcomer alive",
+  ),
   "docs/reference/locks.md#revocation": keeps("/locks/invoices/", requests()),
   "docs/reference/migrating.md#the-role-at-startup": keeps("/leaders/feed/", {
     ready: (_, running) => running.waitForOutput("started as a follower"),

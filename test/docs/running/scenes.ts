@@ -258,11 +258,11 @@ export const scenes: Readonly<Record<string, Scene>> = {
   "docs/recipes/liveness.md#health-checks": { shows: /kind: 'present'/ },
   "docs/recipes/liveness.md#liveness": stopsAfter("members", /^members \[ '[\w-]+' \]\n/),
   "docs/recipes/liveness.md#alive-suspected-dead": {
-    before: ({ client }) => client.create("/alive/worker-1", null, { mode: "ephemeral", parents: true }),
-    shows: /^\/alive\/worker-1 alive [\d.]+\n/,
+    before: ({ client }) => client.create("/groups/workers/worker-1", null, { mode: "ephemeral", parents: true }),
+    shows: /^\/groups\/workers\/worker-1 alive [\d.]+\n/,
     onEmptyServer: {
-      meanwhile: (stage) => stage.isWatched().then(() => znodes("/alive/worker-1")(stage)),
-      shows: /^\/alive\/worker-1 alive /,
+      meanwhile: (stage) => stage.isWatched().then(() => znodes("/groups/workers/worker-1")(stage)),
+      shows: /^\/groups\/workers\/worker-1 alive /,
       isEndless: true,
     },
     isEndless: true,
