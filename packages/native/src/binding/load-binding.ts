@@ -25,6 +25,10 @@ function find(): Partial<Handle> {
     // A bundle in CommonJS has no import.meta.url.
     wrapper = createRequire(import.meta.url ?? __filename)("zookeeper");
   } catch (error) {
+    const { node, bun, deno } = process.versions;
+    // On these runtimes, neither an installation nor a rebuild can help.
+    if (bun !== undefined || deno !== undefined) throw unusable("does not load on Bun or Deno: use Node.js 24", error);
+    if (Number.parseInt(node, 10) >= 26) throw unusable(`does not compile for Node.js ${node}: use Node.js 24`, error);
     const { code } = error as { readonly code?: unknown };
     const why =
       code === "MODULE_NOT_FOUND"
