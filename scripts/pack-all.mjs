@@ -2,7 +2,7 @@
 /**
  * Packs every package as npm would publish it, for use in other projects.
  *
- *   node scripts/pack-all.mjs [directory]    default: packed/
+ *   node scripts/pack-all.mjs [directory]    usually a project's vendor/; default: packed/
  */
 import { mkdirSync } from "node:fs";
 import { join, resolve } from "node:path";
@@ -18,6 +18,9 @@ process.stdout.write(stdout);
 const tarballs =
   process.platform === "win32"
     ? (stdout.match(/^\S+\.tgz$/gm) ?? []).map((name) => `"${join(directory, name)}"`).join(" ")
-    : `"${directory}"/*.tgz`;
+    : `"${directory}"/quorate-*.tgz`;
 if (status === 0) console.log(`In your project: npm install ${tarballs}`);
+if (status === 0 && process.argv[2] === undefined) {
+  console.log("That works only on this machine. For a shared project: npm run pack:all -- <project>/vendor");
+}
 process.exitCode = status ?? 1;

@@ -56,6 +56,16 @@ test("no sample of a README connects to the placeholder host zk1", () => {
   expect(samples.filter(({ code }) => /\bzk1\b/.test(code)).map(({ name }) => name)).toEqual([]);
 });
 
+// Without the package, npx would download and run a name that this project does not own.
+test("every page installs the command, or links to the installation, before it says npx quorate", () => {
+  const installation = /npm install \.\/vendor\/quorate-\*\.tgz|getting-started\.md#install\)/;
+  const premature = documents().filter(({ text }) => {
+    const firstUse = text.search(/\bnpx\s+(-\S+\s+)*quorate\b/);
+    return firstUse >= 0 && !installation.test(text.slice(0, firstUse));
+  });
+  expect(premature.map(({ path }) => path)).toEqual([]);
+});
+
 test("Getting started quotes examples/exclusive-job in full", () => {
   const example = readFileSync("examples/exclusive-job/src/main.ts", "utf8");
   expect(readFileSync("docs/getting-started.md", "utf8")).toContain(example);

@@ -8,9 +8,9 @@ import { Consumer, runIn } from "./consumer.ts";
 
 test("pnpm installs the tarballs as Getting started says, and the packages and the command work", async () => {
   await using parent = await Consumer.install({ pnpm: "10.34.10" });
-  const packed = join(parent.directory, "quorate/packed");
-  await mkdir(packed, { recursive: true });
-  for (const { file } of inject("tarballs")) await copyFile(file, join(packed, basename(file)));
+  const vendor = join(parent.directory, "project/vendor");
+  await mkdir(vendor, { recursive: true });
+  for (const { file } of inject("tarballs")) await copyFile(file, join(vendor, basename(file)));
 
   // No package of Quorate may come from a registry, even after it is published.
   await using noRegistry = await refusingPort();
