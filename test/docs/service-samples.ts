@@ -1,3 +1,4 @@
+import { createHash } from "node:crypto";
 import { readFile, writeFile } from "node:fs/promises";
 import { type Agent, type IncomingMessage, request } from "node:http";
 import { RunningProcess } from "../support/running-process.ts";
@@ -24,7 +25,13 @@ export class ServiceSamples implements Disposable {
     const file = compiled.replace(/\.js$/, `-${this.#started++}.js`);
     const code = await readFile(compiled, "utf8");
     await writeFile(file, adapt(code));
-    return new RunningProcess(process.execPath, [file], { env: { PORT: "0", QUORATE_CONNECT: servers } });
+    const env = { PORT: "0", QUORATE_CONNECT: servers, CONFIG_SNAPSHOT: this.snapshotOf(servers) };
+    return new RunningProcess(process.execPath, [file], { env });
+  }
+
+  /** The configuration snapshot that all instances with this connect string share, as they would on one host. */
+  snapshotOf(servers: string): string {
+    return `${this.#compiled.fileOf(blocks.service)}-${createHash("sha256").update(servers).digest("hex")}.snapshot`;
   }
 
   [Symbol.dispose](): void {

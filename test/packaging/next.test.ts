@@ -30,7 +30,7 @@ const writeSample = (revision: number): Promise<void> =>
   consumer.write("zookeeper.js", `${sample}\nexport const revision = ${revision};\n`);
 
 beforeAll(async () => {
-  const block = codeBlock("docs/testing/test-runners.md#hot-reload");
+  const block = codeBlock("docs/operating/frameworks.md#hot-reload");
   using compiled = new CompiledBlocks([block]);
   sample = await readFile(compiled.fileOf(block), "utf8");
   const tarballs = inject("tarballs").filter(({ name }) => /\/(protocol|core|lock)$/.test(name));

@@ -1,4 +1,5 @@
 import { once } from "node:events";
+import { existsSync } from "node:fs";
 import { Agent } from "node:http";
 import { connect } from "node:net";
 import { Mutex } from "@quorate/lock";
@@ -146,4 +147,17 @@ test("as a worker of PM2, the service sample serves its metrics only on the work
   const port = await portOf(running);
   expect((await fetch(`http://127.0.0.1:${port}/metrics`)).status).toBe(404);
   expect(await (await fetch(`http://127.0.0.1:${metricsPort}/metrics`)).text()).toContain("quorate_client_count");
+});
+
+test("a new instance of the whole service starts from its snapshot if the configuration is invalid", async () => {
+  await using stage = await Stage.open();
+  const { server, client } = stage;
+  await client.create("/config/orders", '{"drainMs":0}', { parents: true });
+  await using first = await samples.start("service", server.connectString);
+  await first.waitForOutput("serving orders");
+  await eventually(() => existsSync(samples.snapshotOf(server.connectString)));
+
+  await client.set("/config/orders", '{"drainMs":"soon"}');
+  await using second = await samples.start("service", server.connectString);
+  expect((await fetch(`http://127.0.0.1:${await portOf(second)}/readyz`)).status).toBe(200);
 });

@@ -246,6 +246,7 @@ export const scenes: Readonly<Record<string, Scene>> = {
     },
     isEndless: true,
   },
+  "docs/recipes/fencing.md#tokens-in-json": { shows: /^true\n\{.*":"\d+".*\}\n$/ },
   "docs/recipes/leader.md#run-something-as-leader": {
     meanwhile: async (stage, running) => {
       await eventually(() => stage.requests > 2);
