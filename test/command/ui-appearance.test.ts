@@ -78,6 +78,19 @@ describe.skipIf(!hasChromium)("the appearance of quorate ui in Chromium", () => 
     expect([await tile("1 item"), await tile("1 instance")]).toEqual(["1 item queued", "1 instance"]);
   });
 
+  test("says what the tile and the heading count after the last locks are released", async () => {
+    const root = await ownPath(client);
+    const leases = await Promise.all(["a", "b"].map((name) => new Mutex(client, `${root}/${name}`).acquire()));
+    await using own = await openInspector(inject("zookeeper").connectString, ["--path", root]);
+    const counts = (): Promise<string[]> =>
+      own.page.locator('.tile:has-text("Locks") .number, #lock h2').allTextContents();
+    await eventually(async () => expect(await counts()).toEqual(["2 held", "Locks 2"]));
+    await Promise.all(leases.map((lease) => lease.release()));
+    await eventually(async () =>
+      expect(await counts()).toEqual(["0 held", "Locks 0 in use, 2 just released or removed"]),
+    );
+  });
+
   test("names the zone of each time in each view", async () => {
     for (const view of ["Now", "Tree", "Configuration"] as const) {
       await ui.open(view);

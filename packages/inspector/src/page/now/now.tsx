@@ -40,10 +40,12 @@ function sectionOf<Kind extends ItemKind>(
   const View = (): JSX.Element | null => {
     const all = rows.value;
     if (all.length === 0) return null;
+    const gone = all.filter(({ isGone }) => isGone.value).length;
+    const count = gone === 0 ? all.length : `${all.length - gone} in use, ${gone} just released or removed`;
     return (
       <section id={kind} tabIndex={-1} aria-labelledby={`${kind}-title`}>
         <h2 id={`${kind}-title`}>
-          {title} <span class="muted">{all.length}</span>
+          {title} <span class="muted">{count}</span>
         </h2>
         <Fold
           all={all}

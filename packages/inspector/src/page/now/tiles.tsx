@@ -12,8 +12,6 @@ interface Summary {
   readonly detail: string;
 }
 
-const none: Summary = { number: 0, unit: "", detail: "none" };
-
 function tileOf<Kind extends ItemKind>(
   kind: Kind,
   title: string,
@@ -21,7 +19,7 @@ function tileOf<Kind extends ItemKind>(
 ): () => JSX.Element {
   return () => {
     const items = presentOf(kind).value;
-    const { number, unit, detail } = items.length === 0 ? none : summaryOf(items);
+    const { number, unit, detail } = items.length === 0 ? { ...summaryOf(items), detail: "none" } : summaryOf(items);
     const [first, ...others] = problemsByKind[kind].value;
     return (
       <li>
