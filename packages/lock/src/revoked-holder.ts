@@ -9,8 +9,8 @@ import { isRevokedHolder, revokedHolderPrefix } from "@quorate/core/internal";
 const maxCopiedBytes = 4096;
 
 /**
- * The data for the lock's znode that preserves a holder's data. Undefined if there is nothing to preserve, or if the
- * lock's znode has data of the application.
+ * Revocation overwrites the holder's data, so this encodes a copy for the lock's znode. Returns undefined if there is
+ * nothing to preserve, or if the lock's znode has data of the application.
  */
 export function encodeRevokedHolder(holder: Znode, lockData: Uint8Array | null): Uint8Array | undefined {
   const isFree = lockData === null || lockData.length === 0 || isRevokedHolder(lockData);

@@ -218,7 +218,7 @@ export class LeasedItem<Value> implements QueueItem<Value> {
   /**
    * Call when the callback of `run()` has ended. Waits for its calls of `ack()` and `deadLetter()`, if it made any.
    *
-   * @returns the first error that the callback cannot have caught; otherwise one that it caught without ending the item
+   * @returns the first unhandled failure, or else a handled one if the item has not ended
    */
   static async failedCall(item: LeasedItem<unknown>): Promise<{ error: unknown; isCaught: boolean } | undefined> {
     item.#tracksCalls = false;
