@@ -119,6 +119,10 @@ const projects: readonly Project[] = [
       // Slow.
       "examples/box-office/test/box-office.embedded.test.ts",
       "packages/config/test/limits/bad-writes.test.ts",
+      "packages/config/test/values/random-updates.test.ts",
+      "packages/core/test/wire/outages.test.ts",
+      "packages/schedule/test/recovery.test.ts",
+      "packages/sync/test/queue/limits.test.ts",
       "packages/testing/test/embedded/vitest-fixture.test.ts",
       // Needs pino, winston, Fastify and NestJS.
       "test/docs/loggers.test.ts",
@@ -204,7 +208,7 @@ const projects: readonly Project[] = [
     ],
     deferred: [
       // Slow.
-      "test/embedded/lock-long-queues.test.ts",
+      "test/embedded/{abandoned-calls,lock-long-queues,view-costs}.test.ts",
       "test/released/exports.test.ts",
       // Needs undici and the inspector.
       "test/embedded/cancellation/cancellation.test.ts",
@@ -277,7 +281,7 @@ const projects: readonly Project[] = [
     include: ["test/faults/**/*.test.ts", "examples/*/test/**/*.ensemble.test.ts"],
     exclude: inVirtualTime,
     // Need Java and other releases of ZooKeeper.
-    deferred: ["test/faults/{follow-ensemble,restore,throttling,upgrade}.test.ts"],
+    deferred: ["test/faults/{follow-ensemble,restore,throttling,upgrade,watch-manager}.test.ts"],
     ...ownEnsembles,
     globalSetup: ["test/support/class-sharing.ts"],
     testTimeout: 300_000,

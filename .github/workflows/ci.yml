@@ -8,6 +8,18 @@ permissions:
   contents: read
 
 jobs:
+  # An early result for a pull request. `test` repeats these steps, because its summary checks that every file has run.
+  quick:
+    runs-on: ubuntu-latest
+    timeout-minutes: 35
+    steps:
+      - uses: actions/checkout@v5
+        with: { persist-credentials: false }
+      - uses: actions/setup-node@v5
+        with: { node-version: "24", cache: npm }
+      - run: npm test
+      - run: npm run check
+        if: ${{ !cancelled() }}
   test:
     runs-on: ubuntu-latest
     timeout-minutes: 110

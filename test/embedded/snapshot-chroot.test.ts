@@ -35,6 +35,8 @@ describe.each<[string, Open]>([
     frozen.freeze();
     const logger = { debug: vi.fn(), info: vi.fn(), warn: vi.fn(), error: vi.fn() };
     await using reader = await connect(frozen.connectString + read, { waitForSession: false, logger });
+    // Runs before the client closes, which would otherwise wait for the frozen server.
+    using _thaw = { [Symbol.dispose]: () => frozen.thaw() };
     const opening = open(reader, { snapshotFile, timeoutMs: 20 });
     if (result === "loads") {
       await using view = await opening;

@@ -120,6 +120,8 @@ describe.for(Object.entries(formats))("format %s", ([format, data]) => {
         await using away = await EmbeddedServer.start();
         away.freeze();
         await using cutOff = await connect(away.connectString + chroot, { waitForSession: false });
+        // Runs before the client closes, which would otherwise wait for the frozen server.
+        using _thaw = { [Symbol.dispose]: () => away.thaw() };
         const soon = { snapshotAfterMs: 10 };
         await using config = await ConfigWatcher.open(cutOff, "/config/app", { ...soon, snapshotFile });
         expect(config.version).toMatchObject({ value: { poolSize: 4 }, stale: true, source: "snapshot" });
@@ -259,6 +261,8 @@ describe.for([3, 4, 5] as const)("format %s", (format) => {
     await using away = await EmbeddedServer.start();
     away.freeze();
     await using cutOff = await connect(away.connectString + chroot, { waitForSession: false });
+    // Runs before the client closes, which would otherwise wait for the frozen server.
+    using _thaw = { [Symbol.dispose]: () => away.thaw() };
     await using orders = await new ServiceRegistry(cutOff).discover("orders", { snapshotFile, snapshotAfterMs: 10 });
     expect(orders.source).toBe("snapshot");
     expect(orders.instances.map(({ payload }) => payload)).toEqual(Array.from({ length: 4 }, () => ({ zone: "a" })));

@@ -1,7 +1,7 @@
 import type { TestProjectInlineConfiguration } from "vitest/config";
 
 /**
- * - `quick`: `npm test`. Needs only Node.js and the minimal install, and takes less than 3 minutes on two cores.
+ * - `quick`: `npm test`. Needs only Node.js and the minimal install.
  * - `cluster`: `npm run test:cluster`. Needs the full install and Docker.
  * - `extended`: the rest. May need Java, Python, a compiler, a browser, git and the npm registry.
  */

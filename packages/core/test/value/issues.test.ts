@@ -49,7 +49,7 @@ test.each([
   expect(issue).toEqual({ message: expect.stringContaining("withheld"), path: ["a", "b"] });
 });
 
-test("safeIssues() handles a circular value", () => {
+test("safeIssues() keeps the message for a circular value", () => {
   const value: Record<string, unknown> = { a: "hunter2" };
   value["self"] = value;
   expect(safeIssues([{ message: "is missing" }], value)).toEqual([{ message: "is missing", path: [] }]);

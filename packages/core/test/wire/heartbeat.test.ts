@@ -142,14 +142,15 @@ describe("the heartbeat", () => {
 
   it("keeps the connection while a large reply is still arriving", async () => {
     const { session, events } = await connected();
-    const askedAt = performance.now();
     // The first byte of a TLS alert. It must be treated as one only at the start of the stream.
     const data = new Uint8Array(8).fill(0x15);
+    const msPerByte = timeoutMs / 10;
+    let replyEndsAt = 0;
     server.onRequest = ({ xid, operation }, connection) => {
       if (operation?.op !== "getData") {
         // Frames cannot interleave, so all other responses come after the large reply.
         const pong = frameBytes((writer) => header(writer, xid, 1n, 0));
-        setTimeout(() => connection.peer.send(pong), 11.3 * timeoutMs - performance.now() + askedAt);
+        setTimeout(() => connection.peer.send(pong), replyEndsAt - performance.now());
         return true;
       }
       const bytes = frameBytes((writer) => {
@@ -157,8 +158,9 @@ describe("the heartbeat", () => {
         writer.buffer(data);
         for (let count = 0; count < 20; count++) writer.int(0);
       });
+      replyEndsAt = performance.now() + bytes.length * msPerByte;
       bytes.forEach((_, index) => {
-        setTimeout(() => connection.peer.send(bytes.subarray(index, index + 1)), (index * timeoutMs) / 10);
+        setTimeout(() => connection.peer.send(bytes.subarray(index, index + 1)), index * msPerByte);
       });
       return true;
     };
