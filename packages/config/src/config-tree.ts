@@ -138,7 +138,7 @@ export class ConfigTree<Value = TreeValue> extends ConfigReader<Value, TreeOrigi
     const live: LiveConfig<TreeValue, TreeOrigin> = new LiveConfig<TreeValue, TreeOrigin>({
       client,
       binding: { kind: "tree", paths, codec: format.codec.name },
-      codec: format.codec,
+      format,
       snapshotFile: options.snapshotFile,
       openCaches: async (common) => Promise.all(paths.map((at) => client.cache(at, { ...common, unreadable: true }))),
       needsSettled: true,

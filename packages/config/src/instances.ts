@@ -1,5 +1,13 @@
 import { isDeepStrictEqual, types } from "node:util";
-import { type DecodeResult, Format, isPlainObject, isPromise, type MaybePromise } from "@quorate/core/internal";
+import {
+  type DecodedSize,
+  type DecodeResult,
+  Format,
+  isPlainObject,
+  isPromise,
+  type MaybePromise,
+} from "@quorate/core/internal";
+import { type ConfigCodec } from "./codecs.ts";
 import { fieldsOf, instancesIn, isReference, isShared } from "./values.ts";
 
 /** What an object shows without a call of its getters, which may change it. */
@@ -23,6 +31,17 @@ const origins = new WeakMap<object, Origin>();
 
 /** A format that records the origins of the instances in its values. */
 export class ConfigFormat<Value> extends Format<Value> {
+  /** The codec's warning for stored data that `decode()` has seen, so that logging it needs no second parse. */
+  readonly warnings: WeakMap<Uint8Array, string> = new WeakMap();
+
+  override decode(stored: Uint8Array | null, total?: DecodedSize): MaybePromise<DecodeResult<unknown>> {
+    const { decodeAndWarn }: ConfigCodec = this.codec;
+    if (decodeAndWarn === undefined || stored === null) return super.decode(stored, total);
+    // The codec receives other bytes than `stored` if those are compressed.
+    const decode = (data: Uint8Array): unknown => decodeAndWarn(data, (warning) => this.warnings.set(stored, warning));
+    return new Format({ ...this.codec, decode }).decode(stored, total);
+  }
+
   readonly #createsInstances: boolean;
 
   constructor(...[codec, schema]: ConstructorParameters<typeof Format<Value>>) {

@@ -59,7 +59,7 @@ export class BusyDetector {
   }
 }
 
-/** Also forgets the znodes whose changes have paused. Returns how long this znode has kept changing. */
+/** Records a change, and forgets idle znodes. Returns how long this znode has kept changing. */
 function recordChange(wait: Wait, path: string, now: number): number {
   const { changes } = wait;
   for (const [oldest, { lastAt }] of changes) {

@@ -78,3 +78,15 @@ describe("sharedValue()", () => {
     [{ a: { b: date } }, true],
   ])("isMutable(%o) is %s", (of, expected) => expect(isMutable(of)).toBe(expected));
 });
+
+test("sharedValue() copies only the mutable parts and their ancestors for each reader", () => {
+  const sale = { ends: new Date(5), zones: ["a"] };
+  const shop = { flags: { a: true }, sales: [sale], byName: new Map([["a", sale]]) };
+  const shared = Object.defineProperty({ value: shop }, "value", sharedValue(shop));
+  const [first, second] = [shared.value, shared.value];
+  expect(first.flags).toBe(second.flags);
+  expect(first.sales[0]?.zones).toBe(second.sales[0]?.zones);
+  first.byName.get("a")?.ends.setTime(0);
+  first.byName.clear();
+  expect([second, shared.value]).toEqual([shop, shop]);
+});

@@ -3,7 +3,7 @@ import type { Client } from "@quorate/core";
 import { beforeEach, expect, expectTypeOf, test, vi } from "vitest";
 import * as z from "zod";
 import { eventually } from "../../../../test/support/eventually.ts";
-import { ConfigWatcher } from "../../src/index.ts";
+import { ConfigWatcher, restoreConfigVersion } from "../../src/index.ts";
 import { clientOf, startServer } from "../support/servers.ts";
 
 const schema = z.object({ timeout: z.number().transform((seconds) => seconds * 1_000), size: z.number().default(4) });
@@ -111,4 +111,21 @@ test("edit() rejects with the callback's error if the check of its draft gets no
   controller.abort();
   expect(new Set(await Promise.all(errors))).toEqual(new Set(["Error: no such tenant"]));
   expect(get).not.toHaveBeenCalled();
+});
+
+test("edit() and the other methods reject null options with INVALID_ARGUMENT", async () => {
+  await using config = await ConfigWatcher.open(client, "/app", { default: {}, history: 5 });
+  const options = null as never;
+  for (const call of [
+    () => config.edit(() => {}, options),
+    () => config.update(() => {}, options),
+    () => config.set({}, options),
+    () => config.history(options),
+    () => config.rollback(0, options),
+    async () => config.watch(options),
+    () => ConfigWatcher.open(client, "/app", options),
+    () => restoreConfigVersion(client, "/app", options),
+  ]) {
+    await expect(call(), String(call)).rejects.toMatchObject({ code: "INVALID_ARGUMENT" });
+  }
 });

@@ -42,7 +42,11 @@ async function offlineClient(): Promise<Client> {
   server.freeze();
   server.dropConnections();
   const client = await connect(server.connectString, { waitForSession: false });
-  onTestFinished(() => client.close());
+  onTestFinished(() => {
+    // close() would wait for a frozen server until its timeout.
+    server.thaw();
+    return client.close();
+  });
   expect(client.state).toBe("connecting");
   return client;
 }

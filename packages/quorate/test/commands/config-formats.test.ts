@@ -209,3 +209,24 @@ describe("config diff", () => {
     expect(await config("diff", "/missing")).toMatchObject({ status: 3 });
   });
 });
+
+describe("a value that starts with an exclamation mark", () => {
+  const text = "user: shop\r\npassword: !hunter2\r\n";
+
+  test.each([
+    ["the znode's name", async () => [await stored("", "app.yaml"), text]],
+    ["the stored text", async () => [await stored("user: shop\n"), text]],
+    ["the file's name", async () => [await stored(""), "--file", await file("app.yml", text)]],
+    ["--format", async () => [await stored(""), text, "--format", "yaml"]],
+  ])("config set writes it and warns with its line if %s indicates YAML", async (_name, prepare) => {
+    const [path = "", ...rest] = await prepare();
+    const { stderr } = await config("set", path, ...rest);
+    expect(stderr).toMatch(/line 2 starts with "!".*quote it/);
+    expect(stderr).not.toContain("hunter2");
+    expect(await textOf(path)).toBe(text);
+  });
+
+  test.each(["properties", "text"])("config set --format %s does not warn", async (format) => {
+    expect((await config("set", await stored(""), text, "--format", format)).stderr).toBe("");
+  });
+});

@@ -1,3 +1,4 @@
+import { codecNamed } from "@quorate/config";
 import {
   type ConfigFormat,
   type ConfigWrite,
@@ -48,6 +49,14 @@ export async function assertWritable(out: Output, write: ConfigWrite, what = "th
   }
   if (format === undefined && formatsOfText(stored)[0] === "yaml" && formatsOfText(text)[0] === "json") {
     out.warn(`${safeLine(path)} was yaml and becomes json, which YAML readers accept; --format skips this warning`);
+  }
+  const formats = format === undefined ? [...(write.declared ?? []), ...storedFormats(path, stored)] : [format];
+  if ((formats[0] ?? write.fallback) !== "yaml" || !text.includes("!")) return;
+  const { decodeAndWarn } = await codecNamed("yaml");
+  try {
+    decodeAndWarn?.(Buffer.from(text), (warning) => out.warn(`${safeLine(path)}: ${warning}`));
+  } catch {
+    // The text was accepted in another format, such as JSON in a file named .yaml.
   }
 }
 

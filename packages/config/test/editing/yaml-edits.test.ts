@@ -1,0 +1,55 @@
+import { gzipSync } from "node:zlib";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { Lexer } from "yaml";
+import * as z from "zod";
+import { type Change, edited, planned, updated } from "../support/updated.ts";
+
+test.each([
+  ["- allow: a # x\n- allow: b\n", "- allow: a # x\n- deny: b\n", [{ allow: "a" }, { deny: "b" }]],
+  ["- allow: a\r\n", "- deny: a\r\n", [{ deny: "a" }]],
+  ["- a: 1\n  b: 2\n  c: 3 # x\n", "- c: 3 # x\n", [{ c: 3 }]],
+  ["- - 1\n  - 2\n  - 3\n", "- - 3\n", [[3]]],
+  ['["!dist/**", "src/**"]', '["!dist/**", "lib/**"]', ["!dist/**", "lib/**"]],
+  ['"Hi!": a', '"Hi!": b', { "Hi!": "b" }],
+  ['["!a",!env B]', '["!a",C]', ["!a", "C"]],
+  ["a: !env A\nb: !env B", "a: C\nb: !env B", { a: "C", b: "B" }],
+  ["a: !<tag:yaml.org,2002:str> 1", "a: 2", { a: 2 }],
+  ["a: !secret\nb: 1\n", 'a: "!secret"\nb: 1\n', { a: "!secret", b: 1 }],
+  ["a: !secret\n", "a: !secret\nb: 1\n", { a: "", b: 1 }],
+  ["a: !secret # x\n", "a: b # x\n", { a: "b" }],
+  ["a: !!null\n", "a:\n  b: 1\n", { a: { b: 1 } }],
+  ["[!secret, b]", '["!secret", b]', ["!secret", "b"]],
+])("edit() changes %j to %j", async (before, after, value) => {
+  expect(await edited("yaml", before, () => value, z.unknown())).toBe(after);
+});
+
+test("edit() can duplicate an item with stripped keys, which update() rejects", async () => {
+  const text = "servers:\n  - { host: a, token: one }\n  - { host: b, token: two }\n";
+  const schema = z.object({ servers: z.array(z.object({ host: z.string() })) });
+  const change: Change = (draft) => void (draft.servers[1] = draft.servers[0]);
+  await expect(updated("yaml", text, change, schema)).rejects.toMatchObject({ code: "CONFIG_INVALID" });
+  expect((await edited("yaml", text, change, schema))?.match(/token: one/g)).toHaveLength(2);
+});
+
+const large = `size: 1\nurl: http://a.test/\n# ${"x".repeat(40_000)}\n`;
+
+test.each([
+  ["edit", "a large document", large, 2],
+  ["edit", "a large document that it leaves unchanged", large, 1],
+  ["edit", "a large compressed document", gzipSync(large), 2],
+  ["update", "a large document", large, 2],
+] as const)("%s() yields to the event loop between its parses of %s", async (op, _name, data, size) => {
+  const lex = vi.spyOn(Lexer.prototype, "lex");
+  onTestFinished(() => lex.mockRestore());
+  const parsesPerTurn: number[] = [];
+  const count = (): number => parsesPerTurn.push(lex.mock.calls.splice(0).length);
+  let next = setImmediate(function turn() {
+    count();
+    next = setImmediate(turn);
+  });
+  onTestFinished(() => clearImmediate(next));
+  const schema = z.object({ size: z.number(), url: z.string().transform((url) => new URL(url)) });
+  await planned("yaml", data, (draft) => void (draft.size = size), schema, op);
+  count();
+  expect(Math.max(...parsesPerTurn)).toBe(1);
+});

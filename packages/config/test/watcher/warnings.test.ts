@@ -1,0 +1,91 @@
+import { join } from "node:path";
+import { gzipSync } from "node:zlib";
+import type { Client } from "@quorate/core";
+import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
+import * as z from "zod";
+import { eventually } from "../../../../test/support/eventually.ts";
+import { ConfigTree, ConfigWatcher } from "../../src/index.ts";
+import { clientOf, startServer, temporaryDirectory } from "../support/servers.ts";
+
+let client: Client;
+let logged: { readonly message: string }[];
+
+beforeEach(async () => {
+  logged = [];
+  const warn = (message: string, details?: object): void => {
+    logged.push(JSON.parse(JSON.stringify({ message, ...details })));
+  };
+  client = await clientOf(await startServer(), { logger: { debug() {}, info() {}, warn, error: warn } });
+});
+
+const tagged = "user: shop\npassword: !hunter2\n";
+const tagWarning = (path: string, line = 2): object => ({
+  message: `config ${path}: the value at line ${line} starts with "!", so YAML reads it as empty; quote it`,
+});
+
+test.each([
+  ["in a map", tagged],
+  ["in a list", "- a\n- !hunter2 # note\n\n- b\n"],
+  ["in a flow list", "a: 1\nb: [!hunter2, c]"],
+  ["in a flow map", "a: 1\nb: {c: !hunter2}"],
+  ["with two exclamation marks", "a: 1\nb: !!hunter2"],
+  ["without a name", "a: 1\nb: !"],
+  ["with CRLF and a byte order mark", `\uFEFF${tagged.replaceAll("\n", "\r\n")}`],
+  ["in UTF-16", Buffer.from(`\uFEFF${tagged}`, "utf16le")],
+  ["in gzip", gzipSync(tagged)],
+])("open() logs the line, but not the text, of a lone YAML tag %s", async (_name, data) => {
+  const emitWarning = vi.spyOn(process, "emitWarning");
+  onTestFinished(() => emitWarning.mockRestore());
+  await client.create("/app", data);
+  await using _ = await ConfigWatcher.open(client, "/app", { codec: "yaml" });
+  expect(logged).toEqual([tagWarning("/app")]);
+  expect(emitWarning).not.toHaveBeenCalled();
+});
+
+test.each(['a: "!b"', "a: !env TOKEN", "a: !!str", "a: !!null", 'a: !text ""', "a: !B\n  c: 1", "a: # !b"])(
+  "open() logs nothing for the YAML document %j",
+  async (text) => {
+    await client.create("/app", text);
+    await using _ = await ConfigWatcher.open(client, "/app", { codec: "yaml" });
+    expect(logged).toEqual([]);
+  },
+);
+
+test("a tree warns of a lone YAML tag once for each version of a znode, in every layer", async () => {
+  await client.create("/base/db", tagged, { parents: true });
+  await client.create("/canary/key", "!hunter2", { parents: true });
+  await using tree = await ConfigTree.open(client, ["/base", "/canary"], { codec: "yaml" });
+  await client.set("/base/db", `\n${tagged}`);
+  await client.create("/base/size", "1");
+  await eventually(() => tree.value["size"] === 1);
+  expect(logged).toEqual([tagWarning("/base/db"), tagWarning("/canary/key", 1), tagWarning("/base/db", 3)]);
+});
+
+test.each([
+  ["ConfigWatcher", (options: object) => ConfigWatcher.open(client, "/app/db", options)],
+  ["ConfigTree", (options: object) => ConfigTree.open(client, "/app", options)],
+])("%s.open() warns of a lone YAML tag whether or not it uses its snapshot", async (_name, open) => {
+  const options = { codec: "yaml", snapshotFile: join(await temporaryDirectory(), "snapshot") };
+  await client.create("/app/db", tagged, { parents: true });
+  await (await open(options)).close();
+  logged = [];
+  await (await open(options)).close();
+  expect(logged.splice(0)).toContainEqual(tagWarning("/app/db"));
+  await client.set("/app/db", "[");
+  await using config = await open(options);
+  expect(config.version.source).toBe("snapshot");
+  expect(logged).toContainEqual(tagWarning("/app/db"));
+});
+
+test.each([
+  ['{"size": "hunter2"}', "is invalid: size: "],
+  ["hunter2", "is not valid JSON"],
+])("a logger that writes JSON receives the first issue of the change %s in the message", async (text, problem) => {
+  await client.create("/app", '{"size": 1}');
+  await using config = await ConfigWatcher.open(client, "/app", { schema: z.object({ size: z.number() }) });
+  await client.set("/app", text);
+  await eventually(() => config.invalid !== undefined);
+  const message = expect.stringContaining(`config /app: ignoring an invalid change: the value ${problem}`);
+  expect(logged).toMatchObject([{ message, mzxid: String(config.invalid?.mzxid) }]);
+  expect(JSON.stringify(logged)).not.toContain("hunter2");
+});
