@@ -49,7 +49,9 @@ test("the program of service.md loses no request and repeats no job in a rolling
   const queue = new Queue(client, "/queues/invoices");
   const all: RunningProcess[] = [];
   const start = async (): Promise<RunningProcess> => {
-    const instance = new RunningProcess(process.execPath, [file], { env: { PORT: "0", QUORATE_CONNECT: servers } });
+    const instance = new RunningProcess(process.execPath, [file], {
+      env: { CONFIG_SNAPSHOT: `${file}-${process.pid}.snapshot`, PORT: "0", QUORATE_CONNECT: servers },
+    });
     onTestFinished(() => instance[Symbol.asyncDispose]());
     all.push(instance);
     await instance.waitForOutput("serving orders");
