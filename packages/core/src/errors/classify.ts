@@ -33,3 +33,9 @@ export function isTransientError(error: unknown): error is ConnectionLossError |
 export function isTransientAcrossSessions(error: unknown): boolean {
   return isTransientError(error) || error instanceof SessionExpiredError;
 }
+
+/** Whether a server has rejected persistent watches although its version has them, as WatchManagerOptimized does. */
+export function isWatchRejection(error: unknown): boolean {
+  if (!(error instanceof ServerError) || error.code !== "MARSHALLING_ERROR") return false;
+  return error.op === "addWatch" || error.op === "setWatches";
+}

@@ -14,6 +14,7 @@ import type {
   DriverSession,
   ServerAddress,
 } from "../driver/driver.ts";
+import { isWatchRejection } from "../errors/classify.ts";
 import { ClosedError, SessionExpiredError } from "../errors/client-errors.ts";
 import { checkSupport } from "../errors/unsupported.ts";
 import type { Route } from "../operations/route.ts";
@@ -365,6 +366,7 @@ export class SessionCore implements Route, SessionLink {
     this.hasConnection = false;
     this.#gate.close();
     this.ephemerals.disconnected();
+    if (isWatchRejection(cause)) this.watches.rearmRejected();
     this.#hooks.suspended(cause);
     for (const listener of [...this.#suspensionListeners]) listener(cause);
   }

@@ -115,6 +115,16 @@ export class WatchHub {
     for (const shared of [...this.#watches.values()]) shared.rearmDelayed();
   }
 
+  /** Call when the driver has dropped the persistent watches. The next connection arms them as in a new session. */
+  rearmRejected(): void {
+    for (const shared of [...this.#watches.values()]) shared.sessionEnded();
+  }
+
+  /** Whether one-shot watches emulate persistent ones. */
+  get isEmulating(): boolean {
+    return this.#context.isUnsupported;
+  }
+
   sessionEnded(): void {
     this.#context.link = undefined;
     this.#oneShots.clear();

@@ -114,7 +114,10 @@ export class WatchRegistry {
    * cannot hold them.
    */
   heldBy(version: ServerVersion): void {
-    if (capabilitySince["persistent-watches"] <= version) return;
+    if (capabilitySince["persistent-watches"] > version) this.dropPersistent();
+  }
+
+  dropPersistent(): void {
     for (const kind of ["persistent", "recursive"] as const) {
       for (const path of this.#paths[kind]) this.#delete(kind, path);
     }

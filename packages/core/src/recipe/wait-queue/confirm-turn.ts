@@ -27,7 +27,7 @@ export async function confirmTurn({ session, path }: QueuedNode): Promise<boolea
   const { info: connection, watches } = core;
   await handleBufferedEvents(session);
   // With one-shot watches, a view renews its watch first, and then reads.
-  const roundTrips = core.capabilities.has("persistent-watches") ? 1 : 2;
+  const roundTrips = watches.isEmulating ? 2 : 1;
   for (let count = 0; count < roundTrips && watches.viewReads.inFlight !== undefined; count++) {
     await watches.viewReads.inFlight;
     await handleBufferedEvents(session);
