@@ -8,7 +8,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 test("the manual's hot reload module keeps its session and its locks when it is evaluated again", async () => {
   await using server = await EmbeddedServer.start();
   const [, sample = ""] =
-    /## Hot reload\n.*?```ts\n(.*?)```/s.exec(await readFile("docs/testing/test-runners.md", "utf8")) ?? [];
+    /## Hot reload\n.*?```ts\n(.*?)```/s.exec(await readFile("docs/operating/frameworks.md", "utf8")) ?? [];
   await mkdir("test-results", { recursive: true });
   const directory = await mkdtemp(resolve("test-results", "hot-reload-"));
   vi.stubEnv("QUORATE_CONNECT", server.connectString);

@@ -48,6 +48,14 @@ export interface ServiceOptions<Payload> {
   onClose(service: AsyncDisposable): void;
 }
 
+/** A dispatcher and its registry may come from different copies of this package. */
+const noInstance = Symbol.for("quorate.registry.no-instance");
+
+/** The error for a pick that has returned nothing. Its message counts the entries by cause. */
+export function noInstanceError(service: Service, op: string): NoInstanceError {
+  return (Reflect.get(service, noInstance) as (op: string) => NoInstanceError)(op);
+}
+
 /** The data derived from one revision of the cache. */
 interface View<Payload> {
   readonly revision: number;
@@ -84,6 +92,7 @@ export class Service<Payload = unknown> implements AsyncDisposable {
       options.logger.warn(`pausing ejection for ${options.path}: more instances keep failing than may be ejected`);
     });
     this.#picker = new Picker({ ...options, records: this.#records });
+    Object.defineProperty(this, noInstance, { value: (op: string) => this.#noInstanceError(op) });
     void this.#processChanges();
   }
 
@@ -245,12 +254,7 @@ export class Service<Payload = unknown> implements AsyncDisposable {
     return this.close();
   }
 
-  /**
-   * The error for a pick that has returned nothing. Its message counts the entries by cause.
-   *
-   * @internal
-   */
-  noInstanceError(op: string): NoInstanceError {
+  #noInstanceError(op: string): NoInstanceError {
     const { path } = this.#options;
     const { instances, invalid, enabled } = this.#current;
     const { size, unreadable = [] } = this.#cache;
@@ -344,6 +348,6 @@ export class Service<Payload = unknown> implements AsyncDisposable {
   }
 
   #none(): never {
-    throw this.noInstanceError("pick");
+    throw this.#noInstanceError("pick");
   }
 }
