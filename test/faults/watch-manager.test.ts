@@ -36,8 +36,11 @@ async function openViews(client: Client): Promise<() => Promise<void>> {
 describe.skipIf(zookeeperHome === undefined)("on a server with WatchManagerOptimized", () => {
   test("views open, and follow changes", async () => {
     await using ensemble = await startEnsemble({ nodes: 1, zookeeperHome, systemProperties: { [property]: manager } });
-    await using client = await connect(ensemble.connectString);
-    await (await openViews(client))();
+    const warn = vi.fn<(message: string) => void>();
+    await using client = await connect(ensemble.connectString, { logger: { debug() {}, info() {}, warn, error() {} } });
+    const expectLive = await openViews(client);
+    await expectLive();
+    expect(warn.mock.calls.filter(([message]) => message.includes("rejects persistent watches"))).toHaveLength(1);
   });
 
   test("a client that arrives with persistent watches keeps its session and its views", async () => {

@@ -58,6 +58,7 @@ export class WatchHub {
       onLastListenerRemoved: (path) => this.#removeIfUnused(path),
     });
     this.#context = {
+      logger: this.#logger,
       link: undefined,
       isUnsupported: false,
       once: (link, read, listener) => {
