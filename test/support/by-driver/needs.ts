@@ -62,7 +62,7 @@ export const needs: Readonly<Record<string, Needs>> = {
       "on the wire > only the first acquire() sends requests to create missing parents": "containers",
     },
     "integration/registry-discover": {
-      "discover() > shares one server-side watch among all services, and removes it with the last one":
+      "discover() > shares one server-side watch among the views of a service, and removes it with the last one":
         "persistent-watches",
       "discover() > rejects invalid arguments, and leaves no watch behind after an abort": "remove-watches",
     },
