@@ -44,7 +44,8 @@ export class LateWrite {
   readonly #znodesAtLoss: readonly Znode[];
   /** The ephemeral znodes that the write has created. */
   #created: readonly Znode[] = [];
-  #requests = 0;
+  /** The requests since the latest handshake. */
+  #counted: { readonly session: Link["session"]; requests: number } | undefined;
   #applied: Promise<void> | undefined;
   #deadline: Promise<void> | undefined;
   #held: Promise<void> | undefined;
@@ -55,16 +56,19 @@ export class LateWrite {
     this.#znodesAtLoss = options.server.snapshot().znodes;
   }
 
-  /** Each handshake replaces `link.session`. */
+  /** Each handshake replaces `link.session`. An older server then closes the connection at the version probe. */
   get #hasReconnected(): boolean {
-    return this.#options.link.session !== this.#session;
+    const { session, connections } = this.#options.link;
+    return session !== this.#session && connections.size > 0;
   }
 
   /** Call before the server receives a request of the client under test. */
   beforeRequest(operation: Operation): void {
     if (!this.#hasReconnected) return;
-    const { moment } = this.#options;
-    if (moment === ++this.#requests || (moment === "retry" && changesZnodes(operation))) void this.apply("pending");
+    const { moment, link } = this.#options;
+    if (this.#counted?.session !== link.session) this.#counted = { session: link.session, requests: 0 };
+    if (moment === ++this.#counted.requests || (moment === "retry" && changesZnodes(operation)))
+      void this.apply("pending");
   }
 
   /**
