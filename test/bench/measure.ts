@@ -7,6 +7,8 @@ export interface Sample {
   readonly cpuUsPerOp: number;
   /** The share of the time in which a JVM's JIT compilers were busy. */
   readonly jitShare?: number;
+  /** The servers' commits per operation, if the scenario counts them. */
+  readonly commitsPerOp?: number;
 }
 
 /** Runs `operation` `count` times with `inFlight` of them at a time and measures this process. */
@@ -57,7 +59,8 @@ export function median(values: readonly number[]): number {
 
 /** The median of each figure. */
 export function medianOf(samples: readonly Sample[]): Sample {
-  const of = (figure: Exclude<keyof Sample, "jitShare">): number => median(samples.map((sample) => sample[figure]));
+  const of = (figure: Exclude<keyof Sample, "jitShare" | "commitsPerOp">): number =>
+    median(samples.map((sample) => sample[figure]));
   return { opsPerSecond: of("opsPerSecond"), p50Us: of("p50Us"), p99Us: of("p99Us"), cpuUsPerOp: of("cpuUsPerOp") };
 }
 

@@ -7,6 +7,9 @@
  * etcd-server and postgresql. `QUORATE_CONNECT` selects a running ensemble, whose servers are assigned to the clients
  * round-robin. "fsync" and "failover" always start their own servers.
  *
+ * The scenarios named "HTTP" compare a mutex in an HTTP handler with a bare socket. They count the servers' commits, so
+ * no other client may write to the ensemble.
+ *
  * By default, only the short comparisons and "round trips" run. `--all` runs everything. `--only` selects from
  * everything, by a whole name or a part of one. `--warm-up` multiplies the length of the warm-up: raise it if a table
  * says "not warm".
@@ -57,7 +60,8 @@ async function measureOn(servers: string): Promise<object> {
   const [server = ""] = servers.split(",");
   const results = await compare(chosen, { servers, rounds, warmUp, base, isCompared });
   const verdicts = verdictsOf(chosen, results);
-  if (results.length > 0) console.log(`${resultTable(results)}\n\n${verdictTable(verdicts)}`);
+  if (results.length > 0) console.log(resultTable(results));
+  if (verdicts.length > 0) console.log(`\n${verdictTable(verdicts)}`);
   const roundTrips = isChosen("round trips") ? await countRoundTrips(server, `${base}-counted`) : [];
   if (roundTrips.length > 0) console.log(`\n${roundTripTable(roundTrips)}`);
   const overload = isChosen("overload")

@@ -1,4 +1,5 @@
 import { connect } from "@quorate/core";
+import { EmbeddedServer } from "@quorate/testing";
 import { describe, expect, inject, it } from "vitest";
 import { startHosts } from "../bench/recipes/hosts.ts";
 import { type Scenario, scenarios } from "../bench/recipes/scenarios.ts";
@@ -7,6 +8,7 @@ import { ownPath } from "../support/own-path.ts";
 const few: Readonly<Record<Scenario["command"], readonly number[]>> = {
   cycles: [2, 2, 4, 8],
   permits: [2, 2, 4, 8, 1],
+  http: [2, 8, 8],
   handOvers: [3],
   views: [2, 0],
   arrivals: [2],
@@ -38,9 +40,22 @@ describe("benchmark hosts", () => {
         if (host.name === "bare socket" && !withFloor.has(command)) continue;
         if (command === "drained" ? !drainers.has(host.name) : host.name === "hand-made") continue;
         if ((command === "distributed" || command === "permits") && host.name === "kazoo") continue;
+        if (command === "http" && (host.name === "curator" || host.name === "kazoo")) continue;
         const sample = await host.measure(command, connectString, directory, numbers);
         expect(sample.opsPerSecond).toBeGreaterThan(0);
       }
+    }
+  });
+
+  it("the HTTP scenario counts two commits for each lock if one connection uses existing keys", async () => {
+    // The count would include other tests' writes to a shared server.
+    await using server = await EmbeddedServer.start();
+    await using client = await connect(server.connectString);
+    await client.create("/orders/lock-0", null, { parents: true });
+    await using hosts = await startHosts(["quorate", "bare socket"]);
+    for (const host of hosts.all) {
+      const { commitsPerOp } = await host.measure("http", server.connectString, "/orders", [1, 1, 8]);
+      expect(commitsPerOp).toBe(2);
     }
   });
 });

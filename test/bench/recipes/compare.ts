@@ -1,10 +1,10 @@
 import { type Client, connect } from "@quorate/core";
 import { markdownTable } from "markdown-table";
-import { formatFigure, measure, medianOf, type Sample } from "../measure.ts";
+import { formatFigure, measure, median, medianOf, type Sample } from "../measure.ts";
 import { entryOf } from "./entry.ts";
 import type { Host } from "./host.ts";
 import { HostPool, type LibraryName, nodeHost } from "./hosts.ts";
-import type { Scenario, Target } from "./scenarios.ts";
+import type { Scenario } from "./scenarios.ts";
 import { formatJitShare, warmRounds, warmUpClient, warmUpScenario } from "./warm-up.ts";
 
 export interface Result {
@@ -149,32 +149,27 @@ async function compareOne(
   });
 }
 
-/** Quorate's figure relative to the other client's. */
-function ratioOf(figure: Target["figure"], ours: Sample, theirs: Sample): number {
-  if (figure === "rate") return ours.opsPerSecond / theirs.opsPerSecond;
-  if (figure === "p99") return ours.p99Us / theirs.p99Us;
-  return figure === "p50" ? ours.p50Us / theirs.p50Us : ours.cpuUsPerOp / theirs.cpuUsPerOp;
-}
-
-export interface Verdict extends Target {
+export interface Verdict {
   readonly scenario: string;
+  readonly targetRatio: number;
   readonly measured: number;
   readonly isMet: boolean;
 }
 
 export function verdictsOf(scenarios: readonly Scenario[], results: readonly Result[]): Verdict[] {
-  return scenarios.flatMap(({ name, targets }) => {
-    const of = (library: LibraryName): Sample | undefined =>
-      results.find((result) => result.scenario === name && result.library === library)?.median;
-    const ours = of("quorate");
-    return targets.flatMap((target) => {
-      const theirs = of(target.library);
-      if (ours === undefined || theirs === undefined) return [];
-      const measured = ratioOf(target.figure, ours, theirs);
-      const isMet = target.figure === "rate" ? measured >= target.ratio : measured <= target.ratio;
-      return [{ ...target, scenario: name, measured, isMet }];
-    });
+  return scenarios.flatMap(({ name, targetRatio }) => {
+    const rateOf = (library: LibraryName): number | undefined =>
+      results.find((result) => result.scenario === name && result.library === library)?.median.opsPerSecond;
+    const [ours, theirs] = [rateOf("quorate"), rateOf("curator")];
+    if (targetRatio === undefined || ours === undefined || theirs === undefined) return [];
+    const measured = ours / theirs;
+    return [{ scenario: name, targetRatio, measured, isMet: measured >= targetRatio }];
   });
+}
+
+function formatCommits(samples: readonly Sample[]): string {
+  const commits = samples.flatMap(({ commitsPerOp }) => commitsPerOp ?? []);
+  return commits.length === 0 ? "" : median(commits).toFixed(2);
 }
 
 /** The spread of the rounds, and the conditions under which they ran. */
@@ -189,33 +184,42 @@ function conditionsOf({ library, samples, floor }: Result): string[] {
 
 export function resultTable(results: readonly Result[]): string {
   const rows = results.map((row) => {
-    const { scenario, library, median } = row;
+    const { scenario, library, samples } = row;
     const ours = results.find((result) => result.scenario === scenario && result.library === "quorate")?.median;
-    const ratio = (figure: Target["figure"]): string =>
-      ours === undefined || library === "quorate" ? "" : ratioOf(figure, ours, median).toFixed(2);
-    const { opsPerSecond, p50Us, p99Us, cpuUsPerOp } = median;
+    const ratio = (figure: "opsPerSecond" | "p50Us" | "cpuUsPerOp"): string =>
+      ours === undefined || library === "quorate" ? "" : (ours[figure] / row.median[figure]).toFixed(2);
+    const { opsPerSecond, p50Us, p99Us, cpuUsPerOp } = row.median;
     const figures = [
       formatFigure(opsPerSecond),
       formatFigure(p50Us / 1000),
       formatFigure(p99Us / 1000),
       formatFigure(cpuUsPerOp),
+      formatCommits(samples),
     ];
-    return [scenario, library, ...figures, ratio("rate"), ratio("p50"), ratio("cpu"), ...conditionsOf(row)];
+    return [
+      scenario,
+      library,
+      ...figures,
+      ratio("opsPerSecond"),
+      ratio("p50Us"),
+      ratio("cpuUsPerOp"),
+      ...conditionsOf(row),
+    ];
   });
-  const head = ["Scenario", "Client", "Operations/s", "p50 ms", "p99 ms", "CPU µs"];
+  const head = ["Scenario", "Client", "Operations/s", "p50 ms", "p99 ms", "CPU µs", "Commits"];
   const ratios = ["Quorate's rate / this", "Quorate's p50 / this", "Quorate's CPU / this"];
   const conditions = ["Rates of the rounds", "JIT busy", "Round trip ms", "Create and delete ms"];
-  const align = ["l", "l", ...Array.from({ length: 11 }, () => "r")];
+  const align = ["l", "l", ...Array.from({ length: 12 }, () => "r")];
   return markdownTable([[...head, ...ratios, ...conditions], ...rows], { align });
 }
 
 export function verdictTable(verdicts: readonly Verdict[]): string {
-  const rows = verdicts.map(({ scenario, figure, library, ratio, measured, isMet }) => [
+  const rows = verdicts.map(({ scenario, targetRatio, measured, isMet }) => [
     scenario,
-    `${figure} compared with ${library}`,
-    `${figure === "rate" ? "at least" : "at most"} ${ratio}`,
+    targetRatio.toFixed(1),
     measured.toFixed(2),
     isMet ? "yes" : "no",
   ]);
-  return markdownTable([["scenario", "target", "", "measured", "met"], ...rows], { align: ["l", "l", "l", "r", "l"] });
+  const head = ["Quorate's rate / Curator's", "Target", "Measured", "Met"];
+  return markdownTable([head, ...rows], { align: ["l", "r", "r", "l"] });
 }

@@ -10,6 +10,8 @@ export interface Measured {
   readonly cpuMs: number;
   /** The time of a JVM's JIT compilers, including those of its consumer processes. */
   readonly jitMs?: number;
+  /** The transactions that the servers committed, including failed writes. */
+  readonly commits?: number;
   /** The latency of each operation. */
   readonly latenciesUs: readonly number[];
 }
@@ -30,9 +32,13 @@ export class Host<Name extends string = string> implements AsyncDisposable {
   }
 
   async measure(scenario: string, servers: string, base: string, numbers: readonly number[]): Promise<Sample> {
-    const { elapsedMs, cpuMs, jitMs, latenciesUs } = await this.ask<Measured>(scenario, servers, base, ...numbers);
-    const sample = sampleOf(Float64Array.from(latenciesUs), elapsedMs, cpuMs);
-    return jitMs === undefined ? sample : { ...sample, jitShare: jitMs / elapsedMs };
+    const measured = await this.ask<Measured>(scenario, servers, base, ...numbers);
+    const { elapsedMs, cpuMs, jitMs, commits, latenciesUs } = measured;
+    return {
+      ...sampleOf(Float64Array.from(latenciesUs), elapsedMs, cpuMs),
+      ...(jitMs !== undefined && { jitShare: jitMs / elapsedMs }),
+      ...(commits !== undefined && { commitsPerOp: commits / latenciesUs.length }),
+    };
   }
 
   async ask<Result extends object>(...words: readonly (string | number)[]): Promise<Result> {

@@ -2,9 +2,10 @@
  * Runs the requested scenarios with Quorate's recipes. This file defines the scenarios; the other hosts implement the
  * same ones.
  */
-import type { Client } from "@quorate/core";
+import { type Client, connect } from "@quorate/core";
 import { LeaderLatch, type Term } from "@quorate/leader";
 import { Mutex, Semaphore } from "@quorate/lock";
+import { httpCommand, type LockSession } from "./http-server.ts";
 import { clientOf, clientsOf, inLanes, measured, pause } from "./quorate-clients.ts";
 import { fleetCommands } from "./quorate-fleet.ts";
 import { closedLoop, openLoop } from "./quorate-overload.ts";
@@ -102,9 +103,15 @@ async function handOvers(servers: string, base: string, count: number): Promise<
   return result;
 }
 
+async function openLockSession(server: string): Promise<LockSession> {
+  const client = await connect(server, { sessionTimeoutMs: 30_000 });
+  return { run: (path, callback) => new Mutex(client, path).run(callback), close: () => client.close() };
+}
+
 await serveCommands({
   cycles,
   permits,
+  http: httpCommand(openLockSession),
   handOvers,
   views,
   arrivals,

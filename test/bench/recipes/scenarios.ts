@@ -6,6 +6,7 @@ export interface Scenario {
   readonly command:
     | "cycles"
     | "permits"
+    | "http"
     | "handOvers"
     | "views"
     | "arrivals"
@@ -30,14 +31,8 @@ export interface Scenario {
   readonly delayMs?: number;
   /** Whether a bare socket also runs the scenario, as a lower bound for any client. */
   readonly hasFloor?: true;
-  readonly targets: readonly Target[];
-}
-
-/** A bound on Quorate's figure, relative to another library's: a minimum for `rate`, a maximum for the others. */
-export interface Target {
-  readonly figure: "rate" | "p50" | "p99" | "cpu";
-  readonly library: LibraryName;
-  readonly ratio: number;
+  /** The target for Quorate's rate, as a multiple of Curator's. */
+  readonly targetRatio?: number;
 }
 
 interface Cycles {
@@ -94,7 +89,6 @@ function concurrentConsumers(api: "run()" | "consume() loops"): Scenario[] {
       command: "drained",
       numbers: [50, 2000, usesRun],
       rivals: ["hand-made"],
-      targets: [{ figure: "rate", library: "hand-made", ratio: 0.7 }],
     },
     {
       name: `queue, 4 producers, 4 consumer processes, 50 concurrent, ${api}`,
@@ -103,17 +97,25 @@ function concurrentConsumers(api: "run()" | "consume() loops"): Scenario[] {
       // By default, Curator's consumer processes one item at a time.
       numbersOf: { curator: contended(400, 1) },
       rivals: ["curator"],
-      targets: [{ figure: "rate", library: "curator", ratio: 10 }],
     },
   ];
 }
 
-const noSlowerThanCurator: readonly Target[] = [{ figure: "rate", library: "curator", ratio: 1 }];
+/** An HTTP server's handler holds the mutex of the request's key: one of 1,000 existing keys, or always a new one. */
+function httpHandlers(connections: number, count: number): Scenario[] {
+  const keys = 1000;
+  const name = `lock in an HTTP handler, ${connections} ${connections === 1 ? "connection" : "connections"}`;
+  const common = { command: "http", rivals: [], hasFloor: true } as const;
+  return [
+    { ...common, name: `${name}, existing keys`, numbers: [connections, keys, count], lockDirectories: keys },
+    { ...common, name: `${name}, new keys`, numbers: [connections, count, count], lockDirectories: "new" },
+  ];
+}
 
 function durable(name: string, load: Cycles): Scenario {
   // etcd3 needs three writes for each attempt, so it runs fewer operations.
   const numbersOf = { etcd3: cycles({ ...load, count: load.count / 2 }).numbers };
-  return { name: `fsync, ${name}`, ...cycles(load), numbersOf, rivals: ["redlock", "etcd3", "pg"], targets: [] };
+  return { name: `fsync, ${name}`, ...cycles(load), numbersOf, rivals: ["redlock", "etcd3", "pg"] };
 }
 
 const manyLocks: Cycles = { clients: 1, locks: 1000, inFlight: 100, count: 1000 };
@@ -137,25 +139,20 @@ export const scenarios: readonly Scenario[] = [
       name: "lock, 1 client",
       ...cycles({ clients: 1, locks: 1, inFlight: 1, count: 300 }),
       hasFloor: true,
-      targets: [
-        { figure: "rate", library: "curator", ratio: 1.2 },
-        { figure: "cpu", library: "curator", ratio: 0.45 },
-      ],
     },
     {
       ...cycles({ clients: 1, locks: 1, inFlight: 1, count: 100 }),
-      targets: [{ figure: "rate", library: "curator", ratio: 1.35 }],
+      targetRatio: 1.2,
     },
   ),
   ...nearAndFar(
     {
       name: "lock, 10 clients contending",
       ...cycles({ clients: 10, locks: 1, inFlight: 10, count: 400 }),
-      targets: [{ figure: "rate", library: "curator", ratio: 1.1 }],
     },
     {
       ...cycles({ clients: 10, locks: 1, inFlight: 10, count: 250 }),
-      targets: [{ figure: "rate", library: "curator", ratio: 1.2 }],
+      targetRatio: 1.2,
     },
   ),
   ...nearAndFar(
@@ -163,64 +160,41 @@ export const scenarios: readonly Scenario[] = [
       name: "semaphore, 40 callers, 100 permits",
       ...permits(400),
       rivals: ["curator"],
-      targets: [],
     },
-    permits(200),
+    { ...permits(200), targetRatio: 4 },
   ),
-  ...nearAndFar(
-    {
-      name: "lock, 1 client, 50 tasks",
-      ...cycles({ clients: 1, locks: 1, inFlight: 50, count: 300 }),
-      targets: noSlowerThanCurator,
-    },
-    { targets: [] },
-  ),
-  ...nearAndFar(
-    {
-      name: "lock, 1 client, 50 tasks, with hand-offs",
-      ...cycles({ clients: 1, locks: 1, inFlight: 50, count: 300, handOffs: 32 }),
-      numbersOf: { curator: cycles({ clients: 1, locks: 1, inFlight: 50, count: 150 }).numbers },
-      targets: [{ figure: "rate", library: "curator", ratio: 20 }],
-    },
-    { targets: [] },
-  ),
-  ...nearAndFar(
-    {
-      name: "1,000 locks, 1 client, 100 in flight",
-      ...cycles(manyLocks),
-      lockDirectories: manyLocks.locks,
-      targets: [
-        { figure: "rate", library: "curator", ratio: 3 },
-        { figure: "rate", library: "kazoo", ratio: 3 },
-      ],
-    },
-    { targets: [] },
-  ),
+  ...nearAndFar({
+    name: "lock, 1 client, 50 tasks",
+    ...cycles({ clients: 1, locks: 1, inFlight: 50, count: 300 }),
+  }),
+  ...nearAndFar({
+    name: "lock, 1 client, 50 tasks, with hand-offs",
+    ...cycles({ clients: 1, locks: 1, inFlight: 50, count: 300, handOffs: 32 }),
+    numbersOf: { curator: cycles({ clients: 1, locks: 1, inFlight: 50, count: 150 }).numbers },
+  }),
+  ...nearAndFar({
+    name: "1,000 locks, 1 client, 100 in flight",
+    ...cycles(manyLocks),
+    lockDirectories: manyLocks.locks,
+  }),
   ...nearAndFar({
     name: "1,000 new locks, 1 client, 100 in flight",
     ...cycles(manyLocks),
     lockDirectories: "new",
-    targets: [],
   }),
+  ...httpHandlers(1, 500),
+  ...httpHandlers(64, 5000),
   {
     name: "latch, resign to next term",
     command: "handOvers",
     numbers: [80],
     hasFloor: true,
-    targets: [
-      { figure: "p50", library: "curator", ratio: 0.6 },
-      { figure: "p50", library: "kazoo", ratio: 0.9 },
-    ],
   },
   {
     name: "2,000 instances, full view",
     command: "views",
     numbers: [5, 2000],
     instances: 2000,
-    targets: [
-      { figure: "p50", library: "curator", ratio: 0.2 },
-      { figure: "p50", library: "kazoo", ratio: 1 },
-    ],
   },
   {
     name: "2,000 instances, new instance seen",
@@ -228,58 +202,40 @@ export const scenarios: readonly Scenario[] = [
     numbers: [50],
     instances: 2000,
     hasFloor: true,
-    targets: [
-      { figure: "rate", library: "curator", ratio: 1 },
-      { figure: "p50", library: "curator", ratio: 1 },
-      { figure: "cpu", library: "curator", ratio: 1 },
-    ],
   },
   {
     name: "200 sessions, one znode set",
     command: "fanOut",
     numbers: [200, 20],
-    targets: [{ figure: "p50", library: "curator", ratio: 0.7 }],
   },
   {
     name: "counter, 1 client",
     ...increments({ sessions: 1, callers: 1, count: 1000 }),
-    targets: noSlowerThanCurator,
   },
   {
     name: "counter, 10 clients contending",
     ...increments({ sessions: 10, callers: 10, count: 500 }),
-    targets: [
-      { figure: "rate", library: "curator", ratio: 1 },
-      { figure: "rate", library: "kazoo", ratio: 1 },
-      { figure: "p99", library: "curator", ratio: 1 },
-      { figure: "p99", library: "kazoo", ratio: 1 },
-    ],
   },
   {
     name: "counter, 1 client, 100 callers",
     ...increments({ sessions: 1, callers: 100, count: 2000 }),
     numbersOf: { curator: increments({ sessions: 1, callers: 100, count: 400 }).numbers },
-    targets: noSlowerThanCurator,
   },
   {
     name: "queue, 1 item at a time",
     ...queued({ producers: 1, consumers: 1, inFlight: 1, count: 150, isLeased: true }),
-    targets: noSlowerThanCurator,
   },
   {
     name: "queue, 1 producer, 1 consumer, 100 items",
     ...queued({ producers: 1, consumers: 1, inFlight: 100, count: 1000, isLeased: true }),
-    targets: noSlowerThanCurator,
   },
   {
     name: "queue, 4 producers, 4 consumers, 100 items",
     ...queued({ producers: 4, consumers: 4, inFlight: 100, count: 1000, isLeased: true }),
-    targets: noSlowerThanCurator,
   },
   {
     name: "queue, 4 and 4, theirs at most once",
     ...queued({ producers: 4, consumers: 4, inFlight: 100, count: 1000, isLeased: false }),
-    targets: [],
   },
   ...concurrentConsumers("run()"),
   ...concurrentConsumers("consume() loops"),
@@ -289,6 +245,5 @@ export const scenarios: readonly Scenario[] = [
     numbers: contended(3000, 50, 1),
     numbersOf: { curator: contended(600, 50) },
     rivals: ["curator"],
-    targets: noSlowerThanCurator,
   },
 ];

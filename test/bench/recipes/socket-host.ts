@@ -1,18 +1,22 @@
 /**
  * The lower bound for the cost of a lock, a leader hand-over and a new instance in Node.js: only the necessary bytes,
- * on bare sockets. The requests are encoded once, and only the new znode's path is read from the responses.
+ * on bare sockets. Requests that repeat are encoded once, and responses are not decoded.
  */
+import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
+import { setImmediate as nextIteration } from "node:timers/promises";
 import {
   ConnectRequest,
+  type MultiOperation,
   type Operation,
   type OperationName,
   operations,
   RequestHeader,
   Writer,
 } from "@quorate/protocol";
-import { measured, pause } from "./quorate-clients.ts";
+import { httpCommand, type LockSession } from "./http-server.ts";
+import { clientOf, measured, pause } from "./quorate-clients.ts";
 import { serveCommands } from "./serve-commands.ts";
 
 const everybody = [{ perms: 31, id: { scheme: "world", id: "anyone" } }];
@@ -173,4 +177,41 @@ async function arrivals(servers: string, base: string, count: number): Promise<o
   return result;
 }
 
-await serveCommands({ cycles, handOvers, arrivals });
+/**
+ * Makes only the writes of uncontended locks: it knows which directories exist, and lists no contenders. One transaction
+ * is in flight at a time, with the writes of all waiting handlers.
+ */
+async function openLockSession(server: string, base: string): Promise<LockSession> {
+  const observer = await clientOf(server, 0);
+  await observer.sync(base);
+  const existing = new Set((await observer.children(base)).map((name) => `${base}/${name}`));
+  const { ask } = await session(server, 0);
+  const pending: MultiOperation[] = [];
+  let committed = Promise.resolve();
+  const flush = async (): Promise<void> => {
+    await nextIteration();
+    const response = await ask(request({ op: "multi", operations: pending.splice(0) }), 1);
+    // The header ends with an error code, and each result of a failed transaction has the type -1.
+    if (response.readInt32BE(headerBytes - 4) !== 0 || response.readInt32BE(headerBytes) === -1)
+      throw new Error(`a transaction below ${base} failed`);
+  };
+  const commit = (writes: readonly MultiOperation[]): Promise<void> => {
+    if (pending.length === 0) committed = committed.then(flush);
+    pending.push(...writes);
+    return committed;
+  };
+  const data = Buffer.from("{}");
+  return {
+    async run(path, callback) {
+      const name = `${path}/_c_${randomUUID()}-lock-`;
+      const creates: MultiOperation[] = [{ op: "create", path: name, data, acl: everybody, flags: 1 }];
+      if (!existing.has(path)) creates.unshift({ op: "createContainer", path, data: null, acl: everybody, flags: 4 });
+      await commit(creates);
+      await callback();
+      await commit(creates.toReversed().map((create) => ({ op: "delete", path: create.path, version: -1 })));
+    },
+    close: () => ask(request({ op: "closeSession" }), 1),
+  };
+}
+
+await serveCommands({ cycles, http: httpCommand(openLockSession), handOvers, arrivals });
