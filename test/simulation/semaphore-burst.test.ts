@@ -1,25 +1,13 @@
-import { readFileSync } from "node:fs";
-import { compileFunction } from "node:vm";
 import { connect, type Lease, wireDriver } from "@quorate/core";
 import { Semaphore } from "@quorate/lock";
 import { simulate, type World } from "@quorate/testing/simulation";
 import { expect, it } from "vitest";
-import { CompiledBlocks } from "../docs/compile.ts";
-import { codeBlock } from "../docs/documents.ts";
 import { distantTransport } from "./support/distant-transport.ts";
 import { runs } from "./support/runs.ts";
 
 type Take = (semaphore: Semaphore) => Promise<Lease | undefined>;
 
 const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
-
-/** The function that the manual's sample declares. */
-function sampleFunction(): Take {
-  const block = codeBlock("docs/reference/locks.md#tries");
-  using compiled = new CompiledBlocks([block]);
-  const source = /^async function .*?^}/ms.exec(readFileSync(compiled.fileOf(block), "utf8"))?.[0];
-  return compileFunction(`return ${source}`, ["sleep"])(sleep) as Take;
-}
 
 /** Makes 40 calls a second, which need 8 of 20 permits. Counts the grants in the fifth second after a burst. */
 async function rateAfterBurst(world: World, take: Take): Promise<number> {
@@ -43,16 +31,14 @@ async function rateAfterBurst(world: World, take: Take): Promise<number> {
   return grants;
 }
 
-it("the manual's tries with backoff serve the whole load again after a burst", () => {
-  const take = sampleFunction();
-  return simulate(runs(1), async (world) => {
-    expect(await rateAfterBurst(world, take)).toBeGreaterThanOrEqual(38);
-  });
-});
+it("acquire() serves the whole load again after a burst", () =>
+  simulate(runs(1), async (world) => {
+    expect(await rateAfterBurst(world, (semaphore) => semaphore.acquire())).toBeGreaterThanOrEqual(38);
+  }));
 
-it("tryAcquire() followed by acquire() serves less than half of the load after a burst, as the manual warns", () =>
+it("tryAcquire() followed by acquire() serves the whole load again after a burst", () =>
   simulate(runs(1), async (world) => {
     const take: Take = async (semaphore) =>
       (await semaphore.tryAcquire()) ?? semaphore.acquire({ timeoutMs: 1_000 }).catch(() => undefined);
-    expect(await rateAfterBurst(world, take)).toBeLessThan(20);
+    expect(await rateAfterBurst(world, take)).toBeGreaterThanOrEqual(38);
   }));

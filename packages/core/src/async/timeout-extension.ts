@@ -1,3 +1,5 @@
+import { chain } from "./promises.ts";
+
 /**
  * Lets a call that waits for a lock use its cleanup time to complete a handover. In an overloaded wait queue, the first
  * waiter is always about to time out. Without the extension it would do so during the round trips of the handover, and
@@ -13,6 +15,8 @@ export class TimeoutExtension {
   isEnabled = false;
   /** Ends the call's current wait for another contender. */
   onStart: (() => void) | undefined;
+  /** Delays the start for requests that may still serve the call. It must not reject. */
+  beforeStart: (() => Promise<void>) | undefined;
   #timeout: Error | undefined;
 
   get hasStarted(): boolean {
@@ -20,8 +24,10 @@ export class TimeoutExtension {
   }
 
   start(timeout: Error): void {
-    this.#timeout = timeout;
-    this.onStart?.();
+    void chain(this.beforeStart?.(), () => {
+      this.#timeout = timeout;
+      this.onStart?.();
+    });
   }
 
   /** @throws the call's TimeoutError */
