@@ -265,3 +265,17 @@ test("a client deletes the directories of the locks that it lost with its sessio
     await world.run("10s");
     expect(await remaining(other)).toEqual([]);
   }));
+
+test("a steady load of new keys costs at most 3.1 commits for each lock, with the deletion of its directory", () =>
+  inScene(async (scene) => {
+    const { client, other, requests } = scene;
+    const keys = 600;
+    await other.create("/locks");
+    // Further directories become due during the round trips of a sweep.
+    scene.intercept = ({ op }) => (op === "sync" ? sleep(40) : undefined);
+    for (let key = 0; key < keys; key++) await new Mutex(client, `/locks/${key}`).run(() => sleep(20));
+    await sleep(10_000);
+    const commits = requests.filter(({ op }) => /^(create|delete|multi$)/.test(op));
+    expect(commits.length / keys).toBeLessThanOrEqual(3.1);
+    expect(await other.children("/locks")).toEqual([]);
+  }));

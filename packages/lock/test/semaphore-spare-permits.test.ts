@@ -1,0 +1,251 @@
+import { describe, expect, it, vi } from "vitest";
+import { trackSettled } from "../../../test/support/fake/turns.ts";
+import type { ZnodeTree } from "../../../test/support/fake/znode-tree.ts";
+import { Semaphore, type SemaphoreAcquireOptions, type SemaphoreOptions } from "../src/index.ts";
+import { serveUntil } from "./support/calls.ts";
+import { type Contender, serveAll } from "./support/contender.ts";
+import { withThreeContenders } from "./support/three-contenders.ts";
+
+type Limit = SemaphoreOptions["limit"];
+
+let tree: ZnodeTree;
+let a: Contender;
+let b: Contender;
+let c: Contender;
+/** The indexes of the calls of `a`, in the order of their grants. */
+let grants: number[];
+let calls: number;
+
+withThreeContenders((three) => {
+  tree = three.tree;
+  [a, b, c] = three.contenders;
+  grants = [];
+  calls = 0;
+  for (const path of ["/s", "/s/locks", "/s/leases"]) tree.create(path);
+});
+
+const noAuth = -102;
+const sequential = 2;
+const counts = () => ({ waiters: tree.children("/s/locks").length, permits: tree.children("/s/leases").length });
+const sent = (prefix: string) => a.session.log.filter((request) => request.startsWith(prefix)).length;
+
+function acquire(limit: Limit, options?: SemaphoreAcquireOptions) {
+  const index = calls++;
+  return trackSettled(new Semaphore(a.client, "/s", { limit }).acquire(options).then(() => grants.push(index)));
+}
+
+/** Adds a waiter of another session that never takes its turn, and returns its path. */
+function stalled(limit: number, permits = 1): string {
+  return tree.create(`/s/locks/_c_x-of${limit}-${"f".repeat(16)}-${permits}-lock-`, sequential).path;
+}
+
+/** Serves `a` until it is idle. The calls of one group resolve a tick apart. */
+async function serve(): Promise<void> {
+  do {
+    await serveAll(a);
+    await vi.advanceTimersByTimeAsync(0);
+  } while (a.session.open.length > 0);
+}
+
+/** Enqueues calls behind a stalled waiter, and stops when they have sent the creates of their permits together. */
+async function admitTogether(...options: readonly SemaphoreAcquireOptions[]): Promise<string> {
+  const [first, large] = [stalled(9), stalled(9, 2)];
+  for (const each of options) acquire(9, each);
+  await serve();
+  tree.delete(large);
+  await serveUntil(a, "create2", "/s/leases/");
+  return first;
+}
+
+describe("acquire() behind another client's waiter", () => {
+  it("takes a spare permit without a watch, and leaves the queue", async () => {
+    stalled(2);
+    acquire(2);
+    await serve();
+    expect([grants, counts(), sent("getData"), sent("getChildren")]).toEqual([[0], { waiters: 1, permits: 1 }, 0, 3]);
+  });
+
+  it("leaves enough permits for the earlier waiters", async () => {
+    stalled(6, 2);
+    tree.create("/s/leases/lease-", sequential);
+    for (let call = 0; call < 2; call++) acquire(6, { permits: 2 });
+    await serve();
+    expect([grants, counts()]).toEqual([[0], { waiters: 2, permits: 3 }]);
+  });
+
+  it.each([
+    ["a larger request", `_c_x-of9-${"f".repeat(16)}-2-lock-`],
+    ["a waiter with another limit", `_c_x-of99-${"f".repeat(16)}-1-lock-`],
+    ["a waiter of 874d2779", `_c_x-${"f".repeat(16)}-1-lock-`],
+    ["a waiter of Curator", "_c_x-lock-"],
+    ["a waiter that states only a limit", "_c_x-of9-lock-"],
+  ])("waits until %s has left, and then passes the others", async (_, name) => {
+    const { path } = tree.create(`/s/locks/${name}`, sequential);
+    for (let waiter = 0; waiter < 3; waiter++) stalled(9);
+    acquire(9);
+    await serve();
+    expect([grants, sent("create2 /s/leases")]).toEqual([[], 0]);
+    tree.delete(path);
+    await serve();
+    expect([grants, counts(), tree.watched]).toEqual([[0], { waiters: 3, permits: 1 }, []]);
+  });
+
+  it.each([
+    [{ path: "/size", initial: 9 }, [0]],
+    [{ path: "/size", initial: 4 }, []],
+    [{ path: "/other", initial: 9 }, []],
+    [9, []],
+  ])("passes only a waiter with the same shared limit: %j", async (limit, expected) => {
+    trackSettled(new Semaphore(b.client, "/s", { limit }).acquire());
+    await b.session.serve(1);
+    acquire({ path: "/size", initial: 9 });
+    await serve();
+    expect(grants).toEqual(expected);
+  });
+
+  it("does not use the count of a call with another limit", async () => {
+    stalled(1);
+    acquire(1);
+    acquire(9);
+    await serve();
+    expect(sent("create2 /s/leases")).toBe(0);
+  });
+
+  it.each([
+    { backlog: 128, expected: [0] },
+    { backlog: 129, expected: [] },
+  ])("counts again for at most 128 calls for each spare permit: $backlog", async ({ backlog, expected }) => {
+    const paths = Array.from({ length: 3 }, () => stalled(2));
+    for (let call = 0; call < backlog; call++) acquire(2);
+    await serve();
+    for (const path of paths.slice(0, 2)) tree.delete(path);
+    await serve();
+    expect(grants).toEqual(expected);
+  });
+
+  it("leaves no znode or watch if it is aborted", async () => {
+    for (let waiter = 0; waiter < 9; waiter++) stalled(5);
+    const controller = new AbortController();
+    acquire(5, { signal: controller.signal });
+    await serve();
+    controller.abort();
+    await serve();
+    expect([counts(), tree.watched]).toEqual([{ waiters: 9, permits: 0 }, []]);
+  });
+
+  it("rejects with BAD_LIMIT only in its turn", async () => {
+    const first = stalled(9);
+    tree.create("/size");
+    const call = acquire({ path: "/size" });
+    await serve();
+    expect(call.state).toBe("pending");
+    tree.delete(first);
+    await serve();
+    await expect(call.promise).rejects.toMatchObject({ code: "BAD_LIMIT" });
+  });
+
+  it("waits for its turn if its permits would exceed 65% of the session's limit on ephemeral paths", async () => {
+    stalled(20_000);
+    acquire(20_000, { permits: 10_000 });
+    await serve();
+    expect(sent("create2 /s/leases")).toBe(0);
+  });
+});
+
+describe("calls that are admitted together", () => {
+  it("share a count, and resolve in call order with and without a timeout", async () => {
+    await admitTogether({ timeoutMs: 1_000 }, {}, { timeoutMs: 1_000 }, {});
+    expect(a.session.open.filter(({ operation }) => operation.op === "getChildren")).toHaveLength(1);
+    await serve();
+    expect([grants, counts(), tree.watched]).toEqual([[0, 1, 2, 3], { waiters: 1, permits: 4 }, []]);
+  });
+
+  it("keep their positions and order if the first one's permit is deleted before it is counted", async () => {
+    const first = await admitTogether({}, {});
+    await a.session.serve(1);
+    tree.delete(`/s/leases/${tree.children("/s/leases")[0]}`);
+    await serve();
+    expect([grants, counts()]).toEqual([[], { waiters: 3, permits: 0 }]);
+    tree.delete(first);
+    await serve();
+    expect([grants, counts()]).toEqual([[0, 1], { waiters: 0, permits: 2 }]);
+  });
+
+  it("keep only the permits that fit the limit if other clients were faster", async () => {
+    await admitTogether({}, {});
+    for (let permit = 0; permit < 8; permit++) tree.create("/s/leases/lease-", sequential);
+    await serve();
+    expect([grants, counts()]).toEqual([[0], { waiters: 2, permits: 9 }]);
+  });
+
+  it("retry only in turn after a create has failed", async () => {
+    const first = await admitTogether({}, {});
+    await a.session.respondWithError(noAuth);
+    await serve();
+    acquire(9);
+    await serve();
+    expect([grants, sent("create2 /s/leases")]).toEqual([[], 2]);
+    tree.delete(first);
+    await serve();
+    expect(grants).toEqual([0, 1, 2]);
+  });
+
+  it("take their permits once if their turn comes meanwhile", async () => {
+    tree.delete(await admitTogether({}, {}));
+    await serve();
+    expect([grants, counts()]).toEqual([[0, 1], { waiters: 0, permits: 2 }]);
+  });
+
+  it("release the permit of a call that is aborted meanwhile", async () => {
+    const controller = new AbortController();
+    await admitTogether({ signal: controller.signal }, {});
+    controller.abort();
+    await serve();
+    expect([grants, counts()]).toEqual([[1], { waiters: 1, permits: 1 }]);
+  });
+
+  it("follow the first waiter when the limit is raised", async () => {
+    const limit = { path: "/size" };
+    for (let call = 0; call < 10; call++) acquire(limit);
+    await serve();
+    a.session.takeLog();
+    await Promise.all([new Semaphore(c.client, "/s", { limit }).setLimit(20), serveAll(c)]);
+    await serve();
+    expect(grants).toHaveLength(10);
+    expect(sent("getChildren /s/leases")).toBeLessThanOrEqual(4);
+  });
+});
+
+describe("a call that times out while permits are spare", () => {
+  it("is admitted if one more count covers it", async () => {
+    const held = Array.from({ length: 7 }, () => tree.create("/s/leases/lease-", sequential).path);
+    for (let waiter = 0; waiter < 3; waiter++) stalled(9);
+    acquire(9, { timeoutMs: 50 });
+    await serve();
+    for (const path of held) tree.delete(path);
+    await vi.advanceTimersByTimeAsync(50);
+    await serve();
+    expect([grants, counts()]).toEqual([[0], { waiters: 3, permits: 1 }]);
+  });
+
+  it.each([
+    { queue: "stands still", expected: 1 },
+    { queue: "keeps changing", expected: 3 },
+  ])("leaves after $expected counts if the queue $queue", async ({ queue, expected }) => {
+    const large = Array.from({ length: 9 }, () => stalled(9, 2));
+    for (let waiter = 0; waiter < 2; waiter++) stalled(9);
+    const call = acquire(9, { timeoutMs: 50 });
+    await serve();
+    a.session.takeLog();
+    await vi.advanceTimersByTimeAsync(50);
+    while (sent("multi") === 0) {
+      const operation = a.session.open[0]?.operation ?? expect.fail("the call does not leave");
+      const isListing = operation.op === "getChildren" && operation.path === "/s/locks";
+      if (isListing && queue === "keeps changing") tree.delete(large.pop() as string);
+      await a.session.serve(1);
+    }
+    expect(sent("getChildren /s/leases")).toBe(expected);
+    await serve();
+    await expect(call.promise).rejects.toMatchObject({ code: "TIMEOUT" });
+  });
+});
