@@ -24,6 +24,7 @@ withThreeContenders((three) => {
   for (const path of ["/s", "/s/locks", "/s/leases"]) tree.create(path);
 });
 
+const noNode = -101;
 const noAuth = -102;
 const sequential = 2;
 const counts = () => ({ waiters: tree.children("/s/locks").length, permits: tree.children("/s/leases").length });
@@ -63,6 +64,64 @@ describe("acquire() behind another client's waiter", () => {
     acquire(2);
     await serve();
     expect([grants, counts(), sent("getData"), sent("getChildren")]).toEqual([[0], { waiters: 1, permits: 1 }, 0, 3]);
+  });
+
+  it("passes a request for a two-digit number of permits", async () => {
+    stalled(20, 10);
+    acquire(20, { permits: 10 });
+    await serve();
+    expect(grants).toEqual([0]);
+  });
+
+  it("does not wait for an earlier call that is aborted and still leaving", async () => {
+    stalled(9);
+    const large = stalled(9, 2);
+    const controller = new AbortController();
+    acquire(9, { signal: controller.signal });
+    acquire(9);
+    await serve();
+    tree.delete(large);
+    await serveUntil(a, "getChildren", "/s/locks");
+    controller.abort();
+    await serve();
+    expect([grants, sent("create2 /s/leases")]).toEqual([[1], 1]);
+  });
+
+  it("waits for its turn if a later count fails", async () => {
+    const [large, ...others] = [stalled(9, 2), stalled(9), stalled(9)];
+    acquire(9);
+    await serve();
+    tree.delete(large);
+    await serveUntil(a, "getChildren", "/s/leases");
+    await a.session.respondWithError(noAuth);
+    await serve();
+    expect(grants).toEqual([]);
+    for (const path of others) tree.delete(path);
+    await serve();
+    expect(grants).toEqual([0]);
+  });
+
+  it("keeps one watch for spare permits while further calls come and go", async () => {
+    const [large] = [stalled(9, 2), stalled(9), stalled(9)];
+    const controller = new AbortController();
+    acquire(9);
+    acquire(9, { signal: controller.signal });
+    await serve();
+    controller.abort();
+    await serve();
+    acquire(9);
+    await serve();
+    expect(sent(`getData ${large}`)).toBe(1);
+  });
+
+  it("uses the count in flight when its turn comes", async () => {
+    const large = stalled(9, 2);
+    acquire(9);
+    await serve();
+    a.session.takeLog();
+    tree.delete(large);
+    await serve();
+    expect([grants, sent("getChildren /s/leases")]).toEqual([[0], 2]);
   });
 
   it("leaves enough permits for the earlier waiters", async () => {
@@ -196,6 +255,23 @@ describe("calls that are admitted together", () => {
     expect([grants, counts()]).toEqual([[0, 1], { waiters: 0, permits: 2 }]);
   });
 
+  it("retry in turn if their turn comes during an attempt that fails", async () => {
+    tree.delete(await admitTogether({}));
+    await a.session.serve(1);
+    tree.delete(`/s/leases/${tree.children("/s/leases")[0]}`);
+    await serve();
+    expect([grants, counts()]).toEqual([[0], { waiters: 0, permits: 1 }]);
+  });
+
+  it("are not overtaken by a later call while they wait for a missing directory", async () => {
+    await admitTogether({});
+    acquire(9);
+    await a.session.respondWithError(noNode);
+    await serveUntil(a, "createContainer");
+    await serve();
+    expect(grants).toEqual([0, 1]);
+  });
+
   it("release the permit of a call that is aborted meanwhile", async () => {
     const controller = new AbortController();
     await admitTogether({ signal: controller.signal }, {});
@@ -226,6 +302,30 @@ describe("a call that times out while permits are spare", () => {
     await vi.advanceTimersByTimeAsync(50);
     await serve();
     expect([grants, counts()]).toEqual([[0], { waiters: 3, permits: 1 }]);
+  });
+
+  it("leaves without a count if an earlier call of its client waits", async () => {
+    stalled(9, 2);
+    acquire(9);
+    acquire(9, { timeoutMs: 50 });
+    await serve();
+    await vi.advanceTimersByTimeAsync(50);
+    expect(a.session.open[0]?.operation.op).toBe("multi");
+    await serve();
+  });
+
+  it("rejects in its turn if a later call was admitted while it was leaving", async () => {
+    const large = stalled(9, 2);
+    const other = stalled(9);
+    const call = acquire(9, { timeoutMs: 50 });
+    acquire(9);
+    await serve();
+    await vi.advanceTimersByTimeAsync(50);
+    await serveUntil(a, "multi");
+    for (const path of [large, other]) tree.delete(path);
+    await serve();
+    expect(grants).toEqual([1]);
+    await expect(call.promise).rejects.toMatchObject({ code: "TIMEOUT" });
   });
 
   it.each([

@@ -43,6 +43,16 @@ async function race(limit: number): Promise<(Lease | undefined)[]> {
 }
 
 describe("Semaphore.tryAcquire() for one permit", () => {
+  it.each([
+    { limit: 2, granted: 0 },
+    { limit: 3, granted: 1 },
+  ])("counts the client's own waiter once: $granted of $limit permits", async ({ limit, granted }) => {
+    tree.create(`/s/locks/_c_x-${"f".repeat(16)}-1-lock-`, 2);
+    await blocked(a, semaphoreOf(a, limit).acquire());
+    expect(await grantedOf(a, limit, 2)).toBe(granted);
+    expect(await grantedOf(a, limit, 1)).toBe(0);
+  });
+
   it("grants concurrent calls the free permits, and creates no znode for the other calls", async () => {
     expect(await grantedOf(a, 10, 50)).toBe(10);
     expect(a.session.log.filter((entry) => entry.startsWith("create"))).toHaveLength(10);
