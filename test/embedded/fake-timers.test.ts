@@ -1,8 +1,9 @@
 import { connect, wireDriver } from "@quorate/core";
-import { Mutex } from "@quorate/lock";
+import { Mutex, Semaphore } from "@quorate/lock";
 import { Schedule } from "@quorate/schedule";
 import { EmbeddedServer } from "@quorate/testing";
 import { afterEach, describe, expect, test, vi } from "vitest";
+import { addStalledWaiter } from "../support/lock-shortcuts.ts";
 
 const hourMs = 3_600_000;
 
@@ -63,6 +64,14 @@ describe.for(["before", "after"])("with fake timers installed %s connect()", (wh
       await mutex.run((inner) => inner.assertHeld());
       expect(scene.server.leaks().ephemerals).toHaveLength(1);
     });
+  });
+
+  test("a semaphore admits calls out of turn while time stands still", async () => {
+    await using scene = await open();
+    await addStalledWaiter(scene.client, "/limit", 5);
+    const semaphore = new Semaphore(scene.client, "/limit", { limit: 5 });
+    await Promise.all([1, 2, 3].map(() => semaphore.acquire({ timeoutMs: hourMs })));
+    expect(await semaphore.holders()).toHaveLength(3);
   });
 
   test("a schedule runs in real time", async () => {

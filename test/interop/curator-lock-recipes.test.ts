@@ -1,7 +1,9 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import { Mutex, ReadWriteLock, Semaphore } from "@quorate/lock";
 import { expect, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
 import { queued, waitForContenders } from "../support/lock-queue.ts";
+import { addStalledWaiter } from "../support/lock-shortcuts.ts";
 import { ownPath } from "../support/own-path.ts";
 import { startCurator } from "./support/java.ts";
 import { usePair } from "./support/pair.ts";
@@ -55,6 +57,43 @@ describePeer("Apache Curator", (server) => {
     await a.call("semaphore.release", path);
     await lease.release();
     await (await waiting.lease).release();
+  });
+
+  test("Semaphore passes its own kind of waiter, but not one of InterProcessSemaphoreV2", async () => {
+    const path = `${await ownPath(server.client)}/semaphore`;
+    const semaphore = new Semaphore(server.client, path, { limit: 9 });
+    const stalled = await addStalledWaiter(server.client, path, 9);
+    await semaphore.run(() => {});
+    const java = curator.a.call("semaphore.acquire", path, 9, longTimeoutMs);
+    await waitForContenders(server.client, `${path}/locks`, 2);
+    await expect(semaphore.acquire({ timeoutMs: shortTimeoutMs })).rejects.toMatchObject({ code: "TIMEOUT" });
+    await server.client.delete(stalled);
+    expect(await java).toBe(true);
+    await curator.a.call("semaphore.release", path);
+  });
+
+  test("Semaphore and InterProcessSemaphoreV2 serve all their callers within the limit under load", async () => {
+    const path = `${await ownPath(server.client)}/semaphore`;
+    const limit = 4;
+    const semaphore = new Semaphore(server.client, path, { limit });
+    let holders = 0;
+    const hold = async (): Promise<void> => {
+      expect(++holders).toBeLessThanOrEqual(limit);
+      await sleep(30);
+      holders--;
+    };
+    const inJava = [curator.a, curator.b].map((peer) => async () => {
+      expect(await peer.call("semaphore.acquire", path, limit, longTimeoutMs)).toBe(true);
+      await hold();
+      await peer.call("semaphore.release", path);
+    });
+    const callers = [...inJava, ...Array.from({ length: 10 }, () => () => semaphore.run(hold))];
+    await Promise.all(
+      callers.map(async (call) => {
+        for (let round = 0; round < 8; round++) await call();
+      }),
+    );
+    await eventually(async () => (await semaphore.holders()).length === 0);
   });
 
   test("revocation works in both directions between Mutex and InterProcessMutex", async () => {

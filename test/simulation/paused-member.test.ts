@@ -1,9 +1,10 @@
 import { connect, wireDriver } from "@quorate/core";
 import { EphemeralNode } from "@quorate/liveness";
-import { Mutex } from "@quorate/lock";
+import { Mutex, Semaphore } from "@quorate/lock";
 import { Queue } from "@quorate/sync";
 import { simulate, type World } from "@quorate/testing/simulation";
 import { expect, it } from "vitest";
+import { addStalledWaiter, lockNewKeys } from "../support/lock-shortcuts.ts";
 import { runs } from "./support/runs.ts";
 import { withholdingTransport } from "./support/withholding-transport.ts";
 
@@ -38,6 +39,34 @@ it.for(["3.9.6", "3.5.10"])(
       expect(await requestsIn("10m")).toBe(0);
     }),
 );
+
+it.for(["createContainer", "create2"])("a late %s of a lock with a predicted directory leaves no contender", (op) =>
+  simulate(runs(1), async (world) => {
+    const { client, other, requests, withhold } = await setUp(world);
+    await lockNewKeys(client, "/locks");
+    requests.length = 0;
+    const [applyLate] = await Promise.all([withhold(op), new Mutex(client, "/locks/key").run(() => {})]);
+    expect(requests[0]).toBe("createContainer");
+    applyLate();
+    await world.run("10s");
+    expect(await other.children("/locks/key")).toEqual([]);
+  }),
+);
+
+it("a late permit of a waiter that was admitted out of turn is deleted", () =>
+  simulate(runs(1), async (world) => {
+    const { client, other, withhold } = await setUp(world);
+    await addStalledWaiter(other, "/limit", 5);
+    const larger = await addStalledWaiter(other, "/limit", 5, 2);
+    const running = new Semaphore(client, "/limit", { limit: 5 }).run(() => {});
+    await world.run("1s");
+    const [applyLate] = await Promise.all([withhold("create2"), other.delete(larger), running]);
+    applyLate();
+    await world.run("1s");
+    expect(await other.children("/limit/leases")).toHaveLength(1);
+    await world.run("9s");
+    expect(await other.children("/limit/leases")).toEqual([]);
+  }));
 
 it("a late claim of an aborted take() does not hide its item while the consumer holds another one", () =>
   simulate(runs(1), async (world) => {

@@ -4,6 +4,7 @@ import { LeaderLatch } from "@quorate/leader";
 import { MultiLock, Mutex, ReadWriteLock, Semaphore } from "@quorate/lock";
 import { simulate } from "@quorate/testing/simulation";
 import { describe, expect, it } from "vitest";
+import { addStalledWaiter, lockNewKeys } from "../support/lock-shortcuts.ts";
 import { distantTransport } from "./support/distant-transport.ts";
 import { runs } from "./support/runs.ts";
 
@@ -52,6 +53,26 @@ describe.for(["3.9.6", "3.5.10"])("on ZooKeeper %s", (version) => {
       }),
     );
   });
+
+  it("a view has the last write before a lock whose directory is predicted", () =>
+    simulate(runs(2), async (world) => {
+      const { near, far, config } = await setUp(world.ensemble({ members: 1, version }).connectString);
+      await lockNewKeys(far, "/lock");
+      const seen = new Mutex(far, "/lock/key").run(() => config.value);
+      await near.set("/config", "1");
+      expect(await seen).toBe(1);
+    }));
+
+  it("a view has the predecessor's last write if a semaphore admits the successor out of turn", () =>
+    simulate(runs(2), async (world) => {
+      const { near, far, config } = await setUp(world.ensemble({ members: 1, version }).connectString);
+      const lease = await new Semaphore(near, "/lock", { limit: 2 }).acquire({ permits: 2 });
+      await addStalledWaiter(near, "/lock", 2);
+      const seen = new Semaphore(far, "/lock", { limit: 2 }).run(() => config.value);
+      await near.set("/config", "1");
+      await lease.release();
+      expect(await seen).toBe(1);
+    }));
 
   it("a view that never stops reading delays acquire() only by the reads in flight", () =>
     simulate(runs(2), async (world) => {

@@ -6,9 +6,9 @@ const hourMs = 3_600_000;
 async function load() {
   jest.resetModules();
   const { connect, wireDriver } = await import("@quorate/core");
-  const { Mutex } = await import("@quorate/lock");
+  const { Mutex, Semaphore } = await import("@quorate/lock");
   const { EmbeddedServer } = await import("@quorate/testing");
-  return { connect, wireDriver, Mutex, EmbeddedServer };
+  return { connect, wireDriver, Mutex, Semaphore, EmbeddedServer };
 }
 
 afterEach(() => void jest.useRealTimers());
@@ -58,6 +58,12 @@ describe.each(["import", "connect()", "acquire()"])("with fake timers installed 
     await client.create("/a");
     server.failNext({ op: "exists", path: "/a", when: "before" });
     expect(await client.exists("/a")).toBeTruthy();
+  });
+
+  test("a semaphore admits calls together while time stands still", async () => {
+    const semaphore = new quorate.Semaphore(client, "/limit", { limit: 20 });
+    await Promise.all(Array.from({ length: 10 }, () => semaphore.acquire()));
+    expect(await semaphore.holders()).toHaveLength(10);
   });
 
   test("timeoutMs ends a call when the test advances past it", async () => {

@@ -5,6 +5,7 @@ import { MultiLock, Mutex, ReadWriteLock, Semaphore } from "@quorate/lock";
 import { Schedule } from "@quorate/schedule";
 import { Shards } from "@quorate/shards";
 import { Barrier, CountDownLatch, DoubleBarrier, Queue } from "@quorate/sync";
+import { addStalledWaiter, lockNewKeys } from "../../support/lock-shortcuts.ts";
 
 /** The successor's callback. It receives the lease, if the recipe has one. */
 type Enter = (lease?: Pick<Lease, "assertHeld">) => Promise<void>;
@@ -83,11 +84,21 @@ export const handovers: Readonly<Record<string, Handover>> = {
     const [lease] = await Promise.all([second, first.release()]);
     return { waiting, release: () => lease.release() };
   },
+  "mutex.run() with a predicted directory": async (predecessor, successor, enter) => {
+    await lockNewKeys(successor, "");
+    return lockHandover(mutex)(predecessor, successor, enter);
+  },
   "multiLock.run()": lockHandover(mutex, (client) => new MultiLock(client, ["/other", path])),
   "read.run() after a writer": lockHandover(writeLock, readLock),
   "write.run() after a writer": lockHandover(writeLock),
   "write.run() after a reader": lockHandover(readLock, writeLock),
   "semaphore.run()": lockHandover((client) => new Semaphore(client, path, { limit: 1 })),
+  "semaphore.run() out of turn": async (predecessor, successor, enter) => {
+    await addStalledWaiter(predecessor, path, 5);
+    const larger = await addStalledWaiter(predecessor, path, 5, 2);
+    const waiting = new Semaphore(successor, path, { limit: 5 }).run(enter);
+    return { waiting, release: () => predecessor.delete(larger) };
+  },
   "leaderLatch.run()": loopHandover((client, id) => new LeaderLatch(client, path, { id })),
   "shards.run() after the owner leaves": loopHandover((client, id) => new Shards(client, path, { count: 1, id })),
   "shards.run() after a rebalance": async (predecessor, successor, enter) => {

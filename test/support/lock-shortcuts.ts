@@ -1,0 +1,14 @@
+import type { Client } from "@quorate/core";
+import { Mutex } from "@quorate/lock";
+
+/** Locks enough new keys below `parent` that the client predicts the directory of the next one. */
+export async function lockNewKeys(client: Client, parent: string): Promise<void> {
+  for (const key of [1, 2, 3, 4]) await new Mutex(client, `${parent}/earlier-${key}`).run(() => {});
+}
+
+/** Adds a semaphore's waiter that never takes its turn, so that later ones can only be admitted out of turn. */
+export async function addStalledWaiter(client: Client, path: string, limit: number, permits = 1): Promise<string> {
+  const name = `_c_stalled-of${limit}-${"f".repeat(16)}-${permits}-lock-`;
+  const options = { mode: "ephemeral-sequential", parents: "container" } as const;
+  return (await client.create(`${path}/locks/${name}`, "", options)).path;
+}
