@@ -3,7 +3,7 @@ import { Mutex, Semaphore } from "@quorate/lock";
 import { Schedule } from "@quorate/schedule";
 import { EmbeddedServer } from "@quorate/testing";
 import { afterEach, describe, expect, test, vi } from "vitest";
-import { addStalledWaiter } from "../support/lock-shortcuts.ts";
+import { addStalledWaiter, lockNewKeys } from "../support/lock-shortcuts.ts";
 
 const hourMs = 3_600_000;
 
@@ -64,6 +64,14 @@ describe.for(["before", "after"])("with fake timers installed %s connect()", (wh
       await mutex.run((inner) => inner.assertHeld());
       expect(scene.server.leaks().ephemerals).toHaveLength(1);
     });
+  });
+
+  test("a mutex with a predicted directory is acquired while time stands still", async () => {
+    await using scene = await open();
+    await lockNewKeys(scene.client, "/locks");
+    await new Mutex(scene.client, "/locks/key").acquire({ timeoutMs: hourMs });
+    expect(await scene.client.children("/locks/key")).toHaveLength(1);
+    expect(vi.getTimerCount()).toBe(0);
   });
 
   test("a semaphore admits calls out of turn while time stands still", async () => {

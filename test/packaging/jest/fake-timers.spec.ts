@@ -60,6 +60,11 @@ describe.each(["import", "connect()", "acquire()"])("with fake timers installed 
     expect(await client.exists("/a")).toBeTruthy();
   });
 
+  test("mutexes with predicted directories are acquired while time stands still", async () => {
+    for (const key of [1, 2, 3, 4, 5]) await new quorate.Mutex(client, `/locks/${key}`).acquire();
+    expect(server.leaks().ephemerals).toHaveLength(5);
+  });
+
   test("a semaphore admits calls together while time stands still", async () => {
     const semaphore = new quorate.Semaphore(client, "/limit", { limit: 20 });
     await Promise.all(Array.from({ length: 10 }, () => semaphore.acquire()));
