@@ -114,6 +114,23 @@ describe("acquire() behind another client's waiter", () => {
     expect(sent(`getData ${large}`)).toBe(1);
   });
 
+  it.each(["the blocking waiter leaves", "its client makes another call"])(
+    "notices released permits only when %s",
+    async (event) => {
+      const held = Array.from({ length: 6 }, () => tree.create("/s/leases/lease-", sequential).path);
+      const [, blocker] = [stalled(9), stalled(9), stalled(9), stalled(9)];
+      acquire(9);
+      await serve();
+      for (const path of held) tree.delete(path);
+      await serve();
+      expect(grants).toEqual([]);
+      if (event === "the blocking waiter leaves") tree.delete(blocker);
+      else acquire(9);
+      await serve();
+      expect(grants[0]).toBe(0);
+    },
+  );
+
   it("uses the count in flight when its turn comes", async () => {
     const large = stalled(9, 2);
     acquire(9);
