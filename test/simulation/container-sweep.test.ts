@@ -279,3 +279,21 @@ test("a steady load of new keys costs at most 3.1 commits for each lock, with th
     expect(commits.length / keys).toBeLessThanOrEqual(3.1);
     expect(await other.children("/locks")).toEqual([]);
   }));
+
+test("a new key is predicted together with a parent that the sweep deletes between its uses", () =>
+  inScene(async ({ client, other, requests }) => {
+    await other.create("/locks");
+    for (let use = 0; use < 5; use++) {
+      await lockKeys(client);
+      requests.length = 0;
+      await new Mutex(client, `/locks/tenant/${use}`).run(ignore);
+      expect(requests.map(({ op }) => op)).toEqual([
+        "createContainer",
+        "createContainer",
+        "create2",
+        "getChildren",
+        "delete",
+      ]);
+      await sleep(10_000);
+    }
+  }));

@@ -74,8 +74,18 @@ describe("readers of a missing lock", () => {
   });
 });
 
+async function sweepTwice(): Promise<void> {
+  await vi.advanceTimersByTimeAsync(4_000);
+  await a.session.disconnect();
+  await a.session.connect();
+  await serveAll(a);
+  await vi.advanceTimersByTimeAsync(4_000);
+  await serveAll(a);
+}
+
 describe.each([
   ["within seconds", () => vi.advanceTimersByTimeAsync(4_000).then(() => serveAll(a))],
+  ["after a sweep has lost its connection", sweepTwice],
   ["in close()", () => Promise.all([a.client.close(), serveAll(a)])],
 ])("the client deletes a directory that has had no child %s", (_, sweep) => {
   it("if the call is aborted while it is created", async () => {
