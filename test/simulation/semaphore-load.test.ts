@@ -25,13 +25,19 @@ it("40 callers in ten clients, 10 ms away, get over 400 grants a second from 100
     expect(grants).toBeGreaterThan(400);
   }));
 
-it.for([2, 5, 1_000])("a backlog of 500 calls for %i permits costs less than 13 kB for each", (limit) =>
+it.for([
+  { limit: 2, sizes: 1 },
+  { limit: 5, sizes: 1 },
+  { limit: 1_000, sizes: 1 },
+  { limit: 100, sizes: 2 },
+])("a backlog of 500 calls of $sizes sizes for $limit permits costs less than 7 kB for each", ({ limit, sizes }) =>
   simulate(runs(1), async (world) => {
     const meter = new TrafficMeter();
     const client = await meter.connect(world.ensemble({ members: 1 }).connectString);
     const semaphore = new Semaphore(client, "/limit", { limit });
-    const { bytes } = await meter.measure(() => times(500, () => semaphore.run(() => {})));
-    expect(bytes / 500).toBeLessThan(13_000);
+    const call = (index: number): Promise<void> => semaphore.run(() => {}, { permits: 1 + (index % sizes) });
+    const { bytes } = await meter.measure(() => times(500, call));
+    expect(bytes / 500).toBeLessThan(7_000);
   }),
 );
 

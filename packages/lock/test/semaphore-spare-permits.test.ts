@@ -188,13 +188,48 @@ describe("acquire() behind another client's waiter", () => {
   });
 
   it.each([
-    { backlog: 128, expected: [0] },
-    { backlog: 129, expected: [] },
-  ])("counts again for at most 128 calls for each spare permit: $backlog", async ({ backlog, expected }) => {
+    { backlog: 125, expected: [0] },
+    { backlog: 126, expected: [] },
+  ])("counts again for at most 128 waiters for each spare permit: 3 and $backlog", async ({ backlog, expected }) => {
     const paths = Array.from({ length: 3 }, () => stalled(2));
-    for (let call = 0; call < backlog; call++) acquire(2);
+    acquire(2);
+    await serve();
+    for (let call = 1; call < backlog; call++) acquire(2);
     await serve();
     for (const path of paths.slice(0, 2)) tree.delete(path);
+    await serve();
+    expect(grants).toEqual(expected);
+  });
+
+  it("counts a long queue of other clients' waiters again after one call has left for every 128", async () => {
+    const paths = Array.from({ length: 3 }, () => stalled(2));
+    acquire(2);
+    await serve();
+    for (let waiter = 0; waiter < 300; waiter++) stalled(2);
+    const controllers = [new AbortController(), new AbortController()];
+    for (const { signal } of controllers) acquire(2, { signal });
+    acquire(2);
+    await serve();
+    for (const path of paths.slice(0, 2)) tree.delete(path);
+    for (const controller of controllers) {
+      await serve();
+      expect(grants).toEqual([]);
+      controller.abort();
+    }
+    await serve();
+    expect(grants).toEqual([0]);
+  });
+
+  it.each([
+    { sizes: [1, 1], expected: [0, 1] },
+    { sizes: [1, 2], expected: [0, 1] },
+    { sizes: [2, 1], expected: [] },
+  ])("counts again for 129 calls only if it could admit the next two: $sizes", async ({ sizes, expected }) => {
+    const [, , large] = [stalled(9), stalled(9), stalled(9, 3)];
+    for (let call = 0; call < 129; call++) acquire(9, { permits: sizes[call] ?? 9 });
+    await serve();
+    a.session.takeLog();
+    tree.delete(large);
     await serve();
     expect(grants).toEqual(expected);
   });
@@ -319,6 +354,20 @@ describe("a call that times out while permits are spare", () => {
     await vi.advanceTimersByTimeAsync(50);
     await serve();
     expect([grants, counts()]).toEqual([[0], { waiters: 3, permits: 1 }]);
+  });
+
+  it.each([
+    { limit: 4, expected: 0 },
+    { limit: 5, expected: 1 },
+  ])("counts before it leaves only if the limit is over twice its permits: $limit", async ({ limit, expected }) => {
+    for (let waiter = 0; waiter < 3; waiter++) stalled(limit, 2);
+    acquire(limit, { permits: 2, timeoutMs: 50 });
+    await serve();
+    a.session.takeLog();
+    await vi.advanceTimersByTimeAsync(50);
+    await serveUntil(a, "multi");
+    expect(sent("getChildren /s/leases")).toBe(expected);
+    await serve();
   });
 
   it("leaves without a count if an earlier call of its client waits", async () => {

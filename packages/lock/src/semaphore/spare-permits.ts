@@ -44,8 +44,8 @@ export interface Admissible {
 }
 
 /**
- * A listing may contain this many of the session's waiters for each further call that it could admit. In turn, they need
- * no listings, so this keeps their cost linear.
+ * A listing may contain this many waiters for each call that it could admit. In turn, a session's consecutive waiters
+ * need no listings, so this keeps their cost linear.
  */
 const namesPerCall = 128;
 
@@ -64,10 +64,13 @@ export class SparePermits {
   readonly #permits: Permits;
   /** In call order. */
   readonly #waiters = new Set<Admissible>();
-  /** The free permits in the latest count. */
+  /** The limit and the free permits in the latest count. */
+  #limit = 0;
   #free = 0;
   /** The wait queue just before that count, if it was listed. */
   #listing: Listing | undefined;
+  /** The waiters of other sessions in the latest listing. Each call that leaves reduces it, so that counts resume. */
+  #otherWaiters = 0;
   /** Caches the permits that the waiters in the listing want, by their index. */
   #wanted: number[] = [];
   /** The oldest waiter that has not been admitted, and is not leaving. */
@@ -91,6 +94,7 @@ export class SparePermits {
 
   leave(waiter: Admissible): void {
     if (this.#waiters.delete(waiter) && this.#waiters.size === 0) instancesOf(this.#session).delete(this.#permits.key);
+    this.#otherWaiters = Math.max(0, this.#otherWaiters - namesPerCall);
     void this.update();
   }
 
@@ -104,9 +108,11 @@ export class SparePermits {
    * @param listing the wait queue just before the count
    */
   report(count: PermitCount | undefined, listing?: Listing): void {
+    this.#limit = count?.limit ?? 0;
     this.#free = count === undefined ? 0 : count.limit - count.used;
     this.#listing = listing;
     this.#wanted = [];
+    if (listing !== undefined) this.#otherWaiters = Math.max(0, listing.names.length - this.#waiters.size);
   }
 
   /** Call it after a report or a change of state. The waiters that one response wakes are admitted together. */
@@ -122,6 +128,8 @@ export class SparePermits {
    * session's next waiter keeps its position after its timeout, while permits are spare and those before it are leaving.
    */
   async countBeforeLeaving(waiter: Admissible): Promise<void> {
+    // With so low a limit, a count rarely admits the call, and distant servers leave no time for a handover after it.
+    if (this.#limit <= 2 * waiter.request.permits) return;
     for (let counts = 0; counts < maxLateCounts && this.#next === waiter; counts++) {
       const blocker = this.#blocker?.name;
       if (blocker !== undefined) this.#count();
@@ -154,10 +162,28 @@ export class SparePermits {
 
   /** Counts again as soon as that could admit `next`. With few permits to spare, `next` just waits for its turn. */
   #countAfter(blocker: string, next: ContenderNode, permits: number): void {
-    const furtherCalls = Math.floor(this.#free / permits) - 1;
-    if (this.counting !== undefined || this.#waiters.size > furtherCalls * namesPerCall) this.#watch(undefined);
+    if (this.counting !== undefined || !this.#isWorthCounting(permits)) this.#watch(undefined);
     else if (blocker === next.name) this.#count();
     else this.#watch(blocker);
+  }
+
+  /**
+   * Whether a count could admit a call for every `namesPerCall` waiters, and still leave the permits for one that is
+   * served in turn. A count admits no request after a larger one.
+   */
+  #isWorthCounting(nextPermits: number): boolean {
+    let left = this.#free - nextPermits;
+    let previous = 0;
+    let names = 0;
+    for (const { state, request, isLeaving } of this.#waiters) {
+      if (names >= this.#waiters.size + this.#otherWaiters) break;
+      if (state.kind === "taking" || isLeaving) continue;
+      left -= request.permits;
+      if (left < 0 || request.permits < previous) return false;
+      previous = request.permits;
+      names += namesPerCall;
+    }
+    return true;
   }
 
   #watch(name: string | undefined): void {
