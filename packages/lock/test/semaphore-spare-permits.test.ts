@@ -179,6 +179,15 @@ describe("acquire() behind another client's waiter", () => {
     expect(grants).toEqual(expected);
   });
 
+  it("does not pass a larger request if its first listing misses its own znode", async () => {
+    stalled(9, 2);
+    acquire(9);
+    await serveUntil(a, "create2");
+    await a.session.respondWithError(noNode);
+    await serve();
+    expect([grants, sent("create2 /s/leases")]).toEqual([[], 0]);
+  });
+
   it("does not use the count of a call with another limit", async () => {
     stalled(1);
     acquire(1);
@@ -324,6 +333,15 @@ describe("calls that are admitted together", () => {
     expect(grants).toEqual([0, 1]);
   });
 
+  it("do not keep a later call from creating its permit meanwhile", async () => {
+    await admitTogether({});
+    acquire(9);
+    await a.session.respondWithError(noNode);
+    while (sent("create2 /s/leases") < 3) await a.session.serve(1);
+    expect(grants).toEqual([]);
+    await serve();
+  });
+
   it("release the permit of a call that is aborted meanwhile", async () => {
     const controller = new AbortController();
     await admitTogether({ signal: controller.signal }, {});
@@ -378,6 +396,28 @@ describe("a call that times out while permits are spare", () => {
     await vi.advanceTimersByTimeAsync(50);
     expect(a.session.open[0]?.operation.op).toBe("multi");
     await serve();
+  });
+
+  it("is granted in its turn if that comes while it is leaving", async () => {
+    const earlier = [stalled(1), stalled(1)];
+    acquire(1, { timeoutMs: 50 });
+    await serve();
+    await vi.advanceTimersByTimeAsync(50);
+    for (const path of earlier) tree.delete(path);
+    await serve();
+    expect(grants).toEqual([0]);
+  });
+
+  it("rejects without using its extension if it is first and too few permits are free", async () => {
+    tree.create("/s/leases/lease-", sequential);
+    const earlier = [stalled(2), stalled(2)];
+    const call = acquire(2, { permits: 2, timeoutMs: 50 });
+    await serve();
+    for (const path of earlier) tree.delete(path);
+    await serve();
+    await vi.advanceTimersByTimeAsync(50);
+    await serve();
+    expect(call.state).toBe("failed");
   });
 
   it("rejects in its turn if a later call was admitted while it was leaving", async () => {

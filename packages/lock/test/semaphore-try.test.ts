@@ -98,12 +98,15 @@ describe("Semaphore.tryAcquire() for one permit", () => {
     expect([trying.state, a.session.open.map(({ operation }) => operation.op)]).toEqual(["pending", ["multi"]]);
   });
 
-  it("counts newer permits too if the sequence counter is exhausted", async () => {
-    const trying = semaphoreOf(a, 1).tryAcquire();
-    await serveUntil(a, "create2");
-    tree.setNextSequence("/s/leases", 2 ** 31 - 1);
-    await a.session.serve(1);
-    tree.create("/s/leases/z-lease-2147483647");
-    expect(await outcomeOf(a, trying)).toBeUndefined();
-  });
+  it.each(["A-lease-2147483647", "z-lease-2147483647"])(
+    "counts the newer permit %s too if the sequence counter is exhausted",
+    async (name) => {
+      const trying = semaphoreOf(a, 1).tryAcquire();
+      await serveUntil(a, "create2");
+      tree.setNextSequence("/s/leases", 2 ** 31 - 1);
+      await a.session.serve(1);
+      tree.create(`/s/leases/${name}`);
+      expect(await outcomeOf(a, trying)).toBeUndefined();
+    },
+  );
 });
