@@ -48,7 +48,7 @@ async function serve(): Promise<void> {
   } while (a.session.open.length > 0);
 }
 
-/** Enqueues calls behind a stalled waiter, and stops when they have sent the creates of their permits together. */
+/** Enqueues calls after a stalled waiter, and stops when they have sent the creates of their permits together. */
 async function admitTogether(...options: readonly SemaphoreAcquireOptions[]): Promise<string> {
   const [first, large] = [stalled(9), stalled(9, 2)];
   for (const each of options) acquire(9, each);
