@@ -237,7 +237,6 @@ describe("acquire() behind another client's waiter", () => {
     const [, , large] = [stalled(9), stalled(9), stalled(9, 3)];
     for (let call = 0; call < 129; call++) acquire(9, { permits: sizes[call] ?? 9 });
     await serve();
-    a.session.takeLog();
     tree.delete(large);
     await serve();
     expect(grants).toEqual(expected);
