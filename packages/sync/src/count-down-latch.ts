@@ -147,7 +147,8 @@ export class CountDownLatch {
     validatePath(child, "countDown");
     return withCallerSignal(options, context, (inner) =>
       WriteAttempts.track(async (attempts) => {
-        const before = await this.#retry(inner, () => this.#state(inner));
+        // A lagging server may have the count from before a reset.
+        const before = await this.#retry(inner, () => this.#newestState(inner));
         const repeated = await this.#countOnce(child, before, attempts, inner);
         // NoAuthError would say that the call has not counted.
         const after = await catchNoAuth(this.#retry(inner, () => this.#state(inner)));

@@ -1,5 +1,5 @@
 import { type Client, type Znode } from "@quorate/core";
-import { callOptionNames, checkClient, historyPathOf, isStoredIn, joinPath } from "@quorate/core/internal";
+import { callOptionNames, checkClient, historyPathOf, isStoredIn, joinPath, quorumRead } from "@quorate/core/internal";
 import { type CallOptions, ignoreNoNode, withDeadline } from "@quorate/core/recipe";
 import { recordsIn } from "./records.ts";
 import { setAtVersion } from "./version-gap.ts";
@@ -20,7 +20,7 @@ export async function restoreConfigVersion(client: Client, path: string, options
   return withDeadline(options, { op: "restoreConfigVersion", path, options: callOptionNames }, async (callOptions) => {
     const headPath = historyPathOf(path);
     const read = (at: string): Promise<Znode | undefined> => ignoreNoNode(client.get(at, callOptions));
-    const [node, head] = await Promise.all([read(path), read(headPath)]);
+    const [node, head] = await quorumRead(client, path, callOptions, () => Promise.all([read(path), read(headPath)]));
     const newest = recordsIn(head?.data ?? null)?.at(-1);
     if (node === undefined || head === undefined || newest === undefined) return true;
     const data = node.data ?? new Uint8Array();

@@ -46,7 +46,7 @@ test("set() records the version, author and time in the history, in the same tra
   const { stat } = await other.get(path);
   expect(kept[0]).toMatchObject({ mzxid: stat.mzxid, time: new Date(Number(stat.mtime)) });
   expect((await other.exists(`${head}/0000000005`))?.czxid).toBe(stat.mzxid);
-  expect(kept[1]?.mzxid).toBe(stat.mzxid - 1n);
+  expect(kept[1]?.mzxid).toBe((await other.exists(`${head}/0000000004`))?.czxid);
   expect(config.version.author).toBe("ann");
 });
 

@@ -10,6 +10,9 @@ import type { SyncOptions } from "./znode-types.ts";
  * determines the outcome of a write whose response was lost: the sync is ordered after that write, which may still be
  * in flight.
  *
+ * A call that changes something must read this way too, unless it then sends a write that is conditional on the read.
+ * Otherwise a lagging server makes it skip or reject a change that follows another client's write.
+ *
  * A plain sync is not enough, because a deposed leader responds to it until it learns of its successor. The read is
  * sent only after the sync has returned: if both were sent together, a reconnect could move the read to a server that
  * lags.

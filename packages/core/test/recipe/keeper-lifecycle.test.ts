@@ -456,7 +456,8 @@ describe("a node with a data adapter", () => {
     process.keeping("1", { ...adapter.options, healthCheck: process.healthCheck });
     await run();
     await process.setHealthy(isHealthy);
-    expect(process.takeWrites()).toEqual([]);
+    // Only the quorum sync before the search for a predecessor.
+    expect(process.takeWrites()).toEqual(["multi"]);
     await run(1_000);
     expect(process.takeWrites()).toEqual(writes);
   });

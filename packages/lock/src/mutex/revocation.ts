@@ -7,7 +7,7 @@ import {
   type Watch,
   type Znode,
 } from "@quorate/core";
-import { callOptionNames, catchNoAuth, parentPath, validatePath } from "@quorate/core/internal";
+import { callOptionNames, catchNoAuth, parentPath, quorumRead, validatePath } from "@quorate/core/internal";
 import {
   type AcquireLeaseOptions,
   acquireLease,
@@ -49,7 +49,7 @@ export async function acquireRevocableLease(
  */
 export async function revokeHolder(client: Client, queue: WaitQueue, options: CallOptions): Promise<boolean> {
   for (;;) {
-    const holder = await readFirstContender(client, queue, options);
+    const holder = await quorumRead(client, queue.directory, options, () => readFirstContender(client, queue, options));
     if (holder === undefined) return false;
     if (await requestRelease(client, holder, options)) return true;
   }
@@ -69,7 +69,7 @@ export function revokeContender(
 ): Promise<boolean> {
   return withDeadline(options, { op: "revoke", path: contender.path, options: callOptionNames }, async (inner) => {
     validatePath(contender.path, "revoke");
-    return await requestRelease(client, contender, inner);
+    return await quorumRead(client, contender.path, inner, () => requestRelease(client, contender, inner));
   });
 }
 

@@ -163,6 +163,7 @@ describe("revokeContender()", () => {
   it("does not replace the copy for a successor that another revoker makes between its two reads", async () => {
     const [first] = [enqueue("first"), enqueue("second")];
     const revoking = revokeContender(b.client, first);
+    await serveUntil(b, "getData");
     await b.session.serve(1);
     tree.delete(first.path);
     const other = mutexOf(a).revoke();
@@ -186,6 +187,7 @@ describe("revokeContender()", () => {
     ["lock", "NO_NODE", "first"],
   ] as const)("makes no copy if reading the %s fails with %s", async (znode, code, data) => {
     const revoking = revokeContender(b.client, enqueue("first"));
+    await serveUntil(b, "getData");
     await b.session.serve(znode === "lock" ? 0 : 1);
     await b.session.respondWithError(ErrorCode[code]);
     expect([await stateOf(revoking), tree.data("/l"), tree.data(holderPath())]).toEqual(["done", "", data]);

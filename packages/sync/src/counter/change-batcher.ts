@@ -211,11 +211,17 @@ export class ChangeBatcher {
 
   async #write(batch: readonly PendingChange[], node: Znode | undefined): Promise<boolean> {
     const { layout, client, path, acl } = this.#options;
-    const { after, results, writes } = planOf(batch, this.#numberIn(node, batch[0]?.op), isStored(node));
-    if (!writes) {
+    let plan: Plan | undefined;
+    try {
+      plan = planOf(batch, this.#numberIn(node), isStored(node));
+    } catch {
+      // Another client may have repaired the data. If not, the next read reports it.
+    }
+    if (plan?.writes !== true) {
       await this.#settleWithoutWrite(batch);
       return true;
     }
+    const { after, results } = plan;
     for (const pending of batch) pending.isSent = true;
     const data = layout.encode(after);
     // The write itself has no timeout. Callers that stop waiting get an unknown outcome, and the others wait for the

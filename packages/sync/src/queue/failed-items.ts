@@ -123,10 +123,10 @@ export class FailedItems<Value> {
     const path = this.#pathOf(item);
     await withDeadline(options, { op: "delete", path, options: callOptionNames }, async (inner) => {
       if (id === item.name && recordToken(item) !== undefined) return void (await this.#deleteBatch([item], inner));
-      const stat = await this.#client.exists(path, inner);
-      // A lagging server may not have the item yet. Passing a version lets the client retry the deletion.
-      const isOther = stat === undefined ? id !== item.name : !identifies(id, item, stat);
-      if (!isOther) await ignoreNoNode(this.#client.delete(path, { ...inner, version: stat?.version ?? 0 }));
+      const stat = await quorumRead(this.#client, path, inner, () => this.#client.exists(path, inner));
+      if (stat === undefined || !identifies(id, item, stat)) return;
+      // Passing a version lets the client retry the deletion.
+      await ignoreNoNode(this.#client.delete(path, { ...inner, version: stat.version }));
     });
   }
 
@@ -147,7 +147,7 @@ export class FailedItems<Value> {
     let request: PutRequest | undefined;
     const outcome = (): "unknown" | "not-applied" => (request?.isSent === true ? "unknown" : "not-applied");
     await withDeadline(callOptions, { op, path, options: callOptionNames, outcome }, async (inner) => {
-      request = await this.#readForRetry(id, item, inner);
+      request = await quorumRead(this.#client, path, inner, () => this.#readForRetry(id, item, inner));
       if (request === undefined) throw errorFromServer(ErrorCode.NO_NODE, { op, path });
       if (await this.#producer.put(request, inner.signal)) return;
       const reason = "the queue has another item with the same key, so this one stays a dead letter";

@@ -14,7 +14,7 @@ import { coreOf, type Session } from "../../session/session.ts";
 import { elapsedSince, now } from "../../time/clock.ts";
 import { clampDelay, nextImmediate, timers } from "../../time/timers.ts";
 import { withoutQuery } from "../../znode/path.ts";
-import { retryAcrossSessions, transientRetryDelayMs } from "../retry.ts";
+import { retryAcrossSessions, retryInSession, transientRetryDelayMs } from "../retry.ts";
 import { createNode } from "./create-node.ts";
 import { type DataAdapter, StoredForm } from "./data-adapter.ts";
 import { type HealthCheck, HealthGate, type HealthHistory } from "./health-check.ts";
@@ -275,7 +275,11 @@ export class NodeKeeper {
    * replaced.
    */
   async #notePredecessor(session: Session): Promise<void> {
-    const stat = await statOrNoAuth(session, this.#creation.path);
+    const { path } = this.#creation;
+    // A znode that a lagging server does not have yet would later count as that of a newer process.
+    if (coreOf(session).info?.readOnly !== true)
+      await retryInSession(session, () => session.sync(path, { quorum: true }), this.#stop.signal);
+    const stat = await statOrNoAuth(session, path);
     this.#ownership.setPredecessor(stat instanceof NoAuthError ? undefined : stat);
   }
 

@@ -1,16 +1,7 @@
 import type { ExpectedVersion } from "@quorate/config";
 import { BadVersionError, type Client, InvalidArgumentError, NoNodeError } from "@quorate/core";
-import {
-  backoffMs,
-  describeType,
-  ErrorCode,
-  hex,
-  invalidArgument,
-  parentPath,
-  pause,
-  readBase,
-} from "@quorate/core/internal";
-import { type CallOptions, compareAndSet, withDeadline } from "@quorate/core/recipe";
+import { backoffMs, describeType, ErrorCode, hex, invalidArgument, parentPath, pause } from "@quorate/core/internal";
+import { type CallOptions, compareAndSet, readNewest, withDeadline } from "@quorate/core/recipe";
 import { revokeContender } from "@quorate/lock";
 import { entryWithEnabled } from "@quorate/registry";
 import { pauseSchedule, readSchedule, resumeSchedule, triggerSchedule } from "@quorate/schedule";
@@ -157,7 +148,7 @@ function setEnabled(
   return withDeadline(options, context, async (inner) => {
     let expected = shown;
     for (let failures = 0; failures < maxAttempts; failures++) {
-      const base = await readBase(client, path, inner);
+      const base = await readNewest(client, path, inner);
       if (base === undefined) throw new NoNodeError(ErrorCode.NO_NODE, context);
       // A restarted instance has the same path and version, and may have another address.
       const stored = instanceOf({ path, ...base });

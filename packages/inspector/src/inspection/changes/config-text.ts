@@ -109,7 +109,7 @@ export function rollBack(
 
 function withConfig<T>(
   op: string,
-  { client, tree, path, author }: ConfigTarget,
+  { client, tree, path, author, validation }: ConfigTarget,
   options: CallOptions,
   use: (config: ConfigWatcher<string>, inner: CallOptions) => Promise<T>,
 ): Promise<T> {
@@ -119,6 +119,8 @@ function withConfig<T>(
     if (entries.reduce((sum, length) => sum + length, 0) > maxBytes) {
       throw new ChangeRefusedError(`the history of ${path} is larger than ${maxBytes} bytes`, { op, path });
     }
+    // A write is validated against the stored text and the history, which a lagging server may not have yet.
+    if (op !== "history" && !validation?.dryRun) await client.sync(path, { ...inner, quorum: true });
     const history = { keep: "stored" } as const;
     // A deleted configuration can be restored from its history.
     const configOptions = { codec: "text", history, author, default: "", ...inner } as const;
