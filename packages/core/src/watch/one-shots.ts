@@ -115,6 +115,11 @@ export class OneShots {
     }
   }
 
+  /** Call when the path's watches were removed from the server. The next `verify()` sets them again. */
+  removed(path: string): void {
+    for (const shot of this.#shots.get(path) ?? []) shot.isPiggybacked = true;
+  }
+
   /**
    * A persistent watch does not report changes made while disconnected, so the one-shot watches that relied on one
    * check for them.

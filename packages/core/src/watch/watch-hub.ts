@@ -92,7 +92,8 @@ export class WatchHub {
 
   /** The driver rearms the server-side watches itself. */
   #reconnected(link: SessionLink): void {
-    this.#removals.retryNow();
+    const cleared = this.#removals.reconnected(link);
+    for (const path of cleared) this.#oneShots.removed(path);
     const isPersistent = link.capabilities.has("persistent-watches");
     const isOtherKind = isPersistent !== this.#isPersistent;
     if (isOtherKind) {
@@ -100,7 +101,7 @@ export class WatchHub {
       this.#context.isUnsupported = !isPersistent;
     }
     for (const shared of [...this.#watches.values()]) {
-      if (isOtherKind) shared.replaced();
+      if (isOtherKind || cleared.has(shared.path)) shared.replaced();
       else shared.reconnected();
     }
     this.#oneShots.reconnected();

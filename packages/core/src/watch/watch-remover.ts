@@ -11,10 +11,10 @@ export class WatchRemover {
   readonly #isWanted: (path: string) => boolean;
   /** The bits of WatcherType that are still to be removed, by path. */
   readonly #postponed = new Map<string, number>();
-  readonly #retries = new RetryTimer(() => this.retryNow());
+  readonly #retries = new RetryTimer(() => this.#retry());
   #link: SessionLink | undefined;
 
-  /** @param isWanted whether a path is being watched again. Its removal then waits for `onLastListenerRemoved()`. */
+  /** @param isWanted whether a path is being watched again. Its removal then waits until it is not, or for a reconnect. */
   constructor(isWanted: (path: string) => boolean) {
     this.#isWanted = isWanted;
   }
@@ -42,8 +42,21 @@ export class WatchRemover {
     if (this.#postponed.has(path)) this.#retries.schedule();
   }
 
-  /** Sends the postponed removals. Call after a reconnect. */
-  retryNow(): void {
+  /**
+   * Sends the postponed removals. A persistent watch is removed even if its path is watched again: the driver has just
+   * rearmed it, and up to 3.8 it replaces the path's other watches (ZOOKEEPER-4466).
+   *
+   * @returns the paths whose watches the caller must arm again
+   */
+  reconnected(link: SessionLink): ReadonlySet<string> {
+    this.#retry();
+    const cleared = new Set<string>();
+    for (const [path, type] of this.#postponed) if (type === WatcherType.any) cleared.add(path);
+    for (const path of cleared) this.remove(link, path, WatcherType.any);
+    return cleared;
+  }
+
+  #retry(): void {
     const link = this.#link;
     if (link?.connected !== true) return;
     for (const [path, type] of [...this.#postponed]) {

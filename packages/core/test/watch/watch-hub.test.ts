@@ -352,7 +352,7 @@ describe("closing a watch", () => {
     expect(link.log).toEqual(["addWatch /a persistent"]);
   });
 
-  it("removes the server-side watch after a reconnect, unless the path is watched again", async () => {
+  it("removes the server-side watch after a reconnect, and then arms a new watch on the same path", async () => {
     const gone = hub.watch("/gone");
     const again = hub.watch("/again");
     await link.answer();
@@ -364,7 +364,11 @@ describe("closing a watch", () => {
     hub.watch("/again");
     link.connect();
     hub.connected(link);
-    expect(link.takeLog()).toEqual(["removeWatches /gone any", "addWatch /again persistent"]);
+    expect(link.takeLog()).toEqual([
+      "removeWatches /gone any",
+      "removeWatches /again any",
+      "addWatch /again persistent",
+    ]);
   });
 
   it("resends removeWatches if the connection broke before the response", async () => {
