@@ -13,6 +13,8 @@ export interface VersionTraits {
   readonly sequenceSticks: boolean;
   /** The transaction that ends a session lists its ephemeral paths (from 3.6 on). */
   readonly closeListsEphemerals: boolean;
+  /** `create2` returns a stat in a transaction too (from 3.7.2, 3.8.2 and 3.9.0 on, ZOOKEEPER-4026). */
+  readonly multiHasCreate2: boolean;
   /** The release can enforce quotas (from 3.7 on). */
   readonly hasHardQuotas: boolean;
   /** The release can reject requests with THROTTLED_OP (from 3.7 on). */
@@ -103,6 +105,7 @@ export function resolveVersion(version: string = defaultVersion): ServerVersion 
       missedEventsNeedRead: has(missedEventsNeedRead),
       sequenceSticks: Number(line) >= 6,
       closeListsEphemerals: Number(line) >= 6,
+      multiHasCreate2: line === "9" || (Number(line) >= 7 && Number(patch) >= 2),
       hasHardQuotas: Number(line) >= 7,
       canThrottle: Number(line) >= 7,
       readOnlyResumes: Number(line) < 7,

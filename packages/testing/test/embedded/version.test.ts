@@ -37,6 +37,21 @@ test.each([
   },
 );
 
+test.each([
+  ["3.6.4", false],
+  ["3.7.1", false],
+  ["3.7.2", true],
+  ["3.8.1", false],
+  ["3.8.2", true],
+  ["3.9.0", true],
+  ["3.9.6", true],
+])("version %s determines whether a create in a transaction returns a stat: %s", async (version, hasStat) => {
+  await using server = await EmbeddedServer.start({ version });
+  await using client = await connect(server.connectString);
+  const results = await client.transaction().create("/a", "x").commit();
+  expect(results).toEqual([{ op: "create", path: "/a", stat: hasStat ? await client.exists("/a") : undefined }]);
+});
+
 test("srvr reports the emulated version", async () => {
   await using server = await EmbeddedServer.start({ version: "3.8.4" });
   expect(server.fourLetterWord("srvr")).toMatch(/^Zookeeper version: 3\.8\.4-/);

@@ -69,6 +69,7 @@ export function resolveKeeper(options: EmbeddedKeeperOptions): ServerVersion {
       missedEventsNeedRead: false,
       sequenceSticks: false,
       closeListsEphemerals: false,
+      multiHasCreate2: false,
       hasHardQuotas: false,
       canThrottle: false,
       readOnlyResumes: false,

@@ -129,8 +129,8 @@ function apply(
 }
 
 /**
- * In a multi, the flags determine the kind of znode regardless of the opcode, and only containers and TTL nodes return
- * a stat.
+ * In a multi, the flags determine the kind of znode regardless of the opcode. Containers and TTL nodes return a stat,
+ * and so does `create2` in the releases that support it there.
  */
 function createMember(
   server: ServerState,
@@ -150,7 +150,8 @@ function creationOf(server: ServerState, operation: Extract<MultiOperation, { op
     if (operation.op !== "createTtl") throw new MalformedRequestError();
     return { op: "createTtl", request: operation };
   }
-  return { op: flags === CreateMode.container ? "createContainer" : "create", request: operation };
+  const op = operation.op === "create2" && server.rules.multiHasCreate2 ? "create2" : "create";
+  return { op: flags === CreateMode.container ? "createContainer" : op, request: operation };
 }
 
 function deleteNode(
