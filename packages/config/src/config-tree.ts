@@ -132,7 +132,7 @@ export class ConfigTree<Value = TreeValue> extends ConfigReader<Value, TreeOrigi
     if (options.default !== undefined && (typeof options.default !== "object" || options.default === null)) {
       throw new InvalidArgumentError(`default must be an object, got ${describeType(options.default)}`, context);
     }
-    const format = new ConfigFormat<TreeValue>(await loadCodec(codec ?? "json", context), schema);
+    const format = new ConfigFormat<TreeValue>(await loadCodec(codec ?? "json", context, true), schema);
     const layout = springCloud === false ? nestedLayout : springLayout(client.logger, importOrder);
     const source = new TreeSource<TreeValue>(paths, format, layout, options.default, schema !== undefined);
     const live: LiveConfig<TreeValue, TreeOrigin> = new LiveConfig<TreeValue, TreeOrigin>({
