@@ -22,7 +22,9 @@ describe.for(["3.8.0", "3.9.6"])("on ZooKeeper %s", (version) => {
       const paths = ["/a", "/b", "/c"];
       for (const path of paths) await client.create(path);
       const leases = await Promise.all(paths.map((path) => new Mutex(client, path).acquire()));
-      const czxids = await Promise.all(leases.map(async ({ path }) => (await client.get(path)).stat.czxid));
+      const czxids = await Promise.all(
+        paths.map(async (path) => (await client.get(`${path}/${(await client.children(path)).join()}`)).stat.czxid),
+      );
       expect(new Set(czxids).size).toBeLessThan(paths.length);
       expect(leases.map(({ fencingToken }) => fencingToken)).toEqual(czxids);
     }));
