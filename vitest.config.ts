@@ -113,6 +113,7 @@ const projects: readonly Project[] = [
       "packages/*/test/**/*.test.ts",
       "test/{docs,tooling}/*.test.ts",
       "test/chaos/*/**/*.test.ts",
+      "test/simulation/mutating-calls/coverage.test.ts",
       "examples/*/test/**/*.embedded.test.ts",
     ],
     deferred: [
@@ -141,6 +142,7 @@ const projects: readonly Project[] = [
     name: "simulation",
     tier: "extended",
     include: ["test/simulation/**/*.test.ts"],
+    exclude: ["test/simulation/mutating-calls/coverage.test.ts"],
     setupFiles: [plainExports],
     // The slowest test takes a tenth of this on a busy machine.
     testTimeout: 900_000,

@@ -1,30 +1,11 @@
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
-import * as config from "@quorate/config";
-import * as leader from "@quorate/leader";
-import * as liveness from "@quorate/liveness";
-import * as lock from "@quorate/lock";
-import * as registry from "@quorate/registry";
-import * as dubbo from "@quorate/registry/dubbo";
-import * as schedule from "@quorate/schedule";
-import * as shards from "@quorate/shards";
-import * as sync from "@quorate/sync";
 import { afterEach, expect, test, vi } from "vitest";
-import { Service } from "../../packages/registry/src/discovery/service.ts";
-import { ServiceNames } from "../../packages/registry/src/discovery/service-names.ts";
-import { DubboRegistration } from "../../packages/registry/src/dubbo/dubbo-registration.ts";
-import { Registration } from "../../packages/registry/src/registration/registration.ts";
-import { FailedItems } from "../../packages/sync/src/queue/failed-items.ts";
-import { LeasedItem } from "../../packages/sync/src/queue/queue-item.ts";
+import { type Method, publicCalls, recipePackages } from "../support/public-calls.ts";
 import { scenarios } from "./scenarios/index.ts";
 import { runCase } from "./support/run-case.ts";
 
-const recipePackages = { config, leader, liveness, lock, registry, schedule, shards, sync };
-
 const otherPackages = ["core", "inspector", "kerberos", "native", "nestjs", "otel", "protocol", "quorate", "testing"];
-
-/** Classes that recipes return, and whose types alone are exported. */
-const returned = { DubboRegistration, FailedItems, LeasedItem, Registration, Service, ServiceNames };
 
 /** Functions and methods that need no scenario, by reason. */
 const exempt = {
@@ -45,32 +26,6 @@ const exempt = {
 afterEach(() => {
   vi.restoreAllMocks();
 });
-
-type Method = (...args: unknown[]) => unknown;
-
-/** Every exported function, and every method of an exported class, with the object that owns it. */
-function* publicCalls(): Generator<{ readonly name: string; readonly owner: object; readonly key: string }> {
-  for (const exports of [...Object.values(recipePackages), dubbo, returned]) {
-    for (const [key, value] of Object.entries(exports) as [string, Method][]) {
-      // An alias has another name than its function.
-      if (typeof value !== "function" || value.prototype instanceof Error) continue;
-      if (Object.entries(exports).some(([other, same]) => same === value && other !== key && other === value.name))
-        continue;
-      if (!String(value).startsWith("class")) {
-        yield { name: key, owner: exports, key };
-        continue;
-      }
-      const owners: object[] = [value];
-      for (let at = value.prototype; at !== Object.prototype; at = Object.getPrototypeOf(at)) owners.push(at);
-      for (const owner of owners) {
-        for (const [method, member] of Object.entries(Object.getOwnPropertyDescriptors(owner))) {
-          if (method !== "constructor" && typeof member.value === "function")
-            yield { name: `${key}.${method}`, owner, key: method };
-        }
-      }
-    }
-  }
-}
 
 test("each package is either swept or known to have no recipe", () => {
   const packages = readdirSync(join(import.meta.dirname, "../../packages"));

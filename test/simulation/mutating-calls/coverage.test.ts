@@ -1,0 +1,70 @@
+import { expect, test } from "vitest";
+import { subjectOf } from "./row.ts";
+import { calls, inspectorActions, rows } from "./table.ts";
+
+const methods = (owner: string, names: string): string[] => names.split(" ").map((name) => `${owner}.${name}`);
+
+/** The calls that need no row, by reason. There are no patterns, so that a new call never matches by accident. */
+const exempt = {
+  onlyReads: [
+    methods("Client", "get exists children getAcl sync watch cache ephemerals countDescendants ensembleConfig whoAmI"),
+    methods("ConfigTree", "open watch close"),
+    methods("ConfigWatcher", "open watch history close"),
+    methods("LeaderLatch", "leader participants observe"),
+    methods("Group", "members watch"),
+    methods("Mutex", "holder queue"),
+    methods("ReadWriteLock", "holders queue"),
+    methods("Semaphore", "holders queue"),
+    methods("ServiceRegistry", "discover services"),
+    methods("DubboRegistry", "discover discoverApplication services"),
+    methods("Service", "watch waitFor close"),
+    methods("ServiceNames", "watch close"),
+    methods("Schedule", "isPaused dueAt history"),
+    methods("Shards", "owners watch"),
+    methods("Barrier", "isSet wait"),
+    methods("CountDownLatch", "count wait"),
+    methods("Queue", "size stats progress list"),
+    methods("SharedValue", "get watch"),
+    ["AtomicCounter.get", "FailedItems.list", "readOwnership", "readSchedule", "watchAlive", "watchOwnership"],
+  ],
+  sendsNoRequest: [
+    methods("ConfigTree", "on off"),
+    methods("ConfigWatcher", "on off"),
+    methods("LeasedItem", "assertHeld transaction"),
+    methods("Service", "pick report run resolve"),
+    methods("WorkerId", "assertHeld transaction"),
+    ["EphemeralNode.states", "Registration.states", "Schedule.next", "runAsOwner", "runCoordinator"],
+    ["decodeConsumerId", "decodeInstance", "decodeMember", "decodePlan", "decodeProclamation", "decodeSchedule"],
+    ["codecNamed", "contenderOf", "entryWithEnabled", "firstPendingRun", "jobIdOf", "nextRuns", "parseItemName"],
+    ["dubboWeight", "leastLoaded", "random", "resolve", "roundRobin", "sticky", "weighted"],
+  ],
+  managesTheSessionOrEnsemble: [methods("Client", "states whenConnected addAuth setServers reconfig drain close")],
+  isNotPublic: [
+    ...["Mutex", "MultiLock", "ReadLock", "Semaphore", "WriteLock"].map((lock) => methods(lock, "take tryTake")),
+    ...["ReadLock", "WriteLock"].map((lock) => methods(lock, "hold holdBehind holdInLine holdNested enqueueAndHold")),
+    methods("LeasedItem", "deliver deadLetterInvalid failedCall leaseOf timeOut"),
+    ["DubboRegistration.open", "Registration.open"],
+  ],
+  isDeprecatedAndOnlyDelegates: [
+    methods("StripedLock", "of ofAll acquire tryAcquire run"),
+    ["FailedItems.putBack", "LeasedItem.setAside"],
+  ],
+};
+
+const exempted = Object.values(exempt).flat(2);
+// `mutating-calls.test.ts` checks that each row calls its subject.
+const tested = new Set(rows.map(subjectOf));
+// `runCoordinator()` returns a plain object, whose methods `publicCalls()` does not find.
+const known = new Set([...calls.map(({ name }) => name), ...inspectorActions, "RunCoordinator.shouldRun"]);
+
+test("each public function, method and inspector action has a row in the table of mutating calls, or needs none", () => {
+  expect([...known].filter((name) => !tested.has(name) && !exempted.includes(name))).toEqual([]);
+});
+
+test("the table and the exemptions name only calls that exist", () => {
+  expect([...tested, ...exempted].filter((name) => !known.has(name))).toEqual([]);
+});
+
+test("no call both has a row and is exempt", () => {
+  expect(exempted.filter((name) => tested.has(name))).toEqual([]);
+});

@@ -1,0 +1,28 @@
+import { applyChange } from "../../../packages/inspector/src/inspection/changes/apply-change.ts";
+import { ReadLock, WriteLock } from "../../../packages/lock/src/read-write-lock.ts";
+import { publicCalls } from "../../support/public-calls.ts";
+import { configRows } from "./config.ts";
+import { coreRows } from "./core.ts";
+import { inspectorRows } from "./inspector.ts";
+import { lockRows } from "./lock.ts";
+import { membershipRows } from "./membership.ts";
+import { queueRows } from "./queue.ts";
+import { registryRows } from "./registry.ts";
+import { scheduleRows } from "./schedule.ts";
+import { syncRows } from "./sync.ts";
+
+export const rows = [
+  configRows,
+  coreRows,
+  inspectorRows,
+  lockRows,
+  membershipRows,
+  queueRows,
+  registryRows,
+  scheduleRows,
+  syncRows,
+].flat();
+
+export const calls = [...publicCalls({ ReadLock, WriteLock })];
+
+export const inspectorActions = String(applyChange).match(/(?<=case ")[^"]+/g) ?? ([] as string[]);
