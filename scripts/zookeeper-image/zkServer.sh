@@ -13,7 +13,8 @@ case ${1:-} in
       org.apache.zookeeper.server.quorum.QuorumPeerMain "$ZOO_CONF_DIR/zoo.cfg"
     ;;
   status)
-    echo srvr | nc 127.0.0.1 "${2:-2181}" | grep '^Mode: '
+    # A server that is still starting can accept the connection and never respond.
+    echo srvr | timeout 5 nc 127.0.0.1 "${2:-2181}" | grep '^Mode: '
     ;;
   *)
     echo "usage: zkServer.sh start-foreground | status [client-port]" >&2
