@@ -13,7 +13,6 @@ import { type Row, readTree, type Scene, subjectOf } from "./mutating-calls/row.
 import { calls, inspectorActions, rows } from "./mutating-calls/table.ts";
 
 const lagMs = 50;
-const callTimeoutMs = 25_000;
 
 /** Whether B's object is created before A's write or after it. */
 type Age = "warm" | "fresh";
@@ -55,20 +54,21 @@ function startCall(row: Row, b: unknown, scene: Scene): Promise<unknown> {
   }
 }
 
-/** @throws if the call hangs, or rejects with an error that is not Quorate's */
-function settle(call: Promise<unknown>): Promise<Omit<Outcome, "znodes">> {
-  return new Promise((resolve, reject) => {
-    setTimeout(() => reject(new Error(`the call did not settle within ${callTimeoutMs} ms`)), callTimeoutMs);
-    call.then(
-      (result) => resolve({ result: normalize(result) }),
-      (error: Error) => (error instanceof QuorateError ? resolve({ rejects: error.code }) : reject(error)),
-    );
-  });
+async function settle(call: Promise<unknown>): Promise<Omit<Outcome, "znodes">> {
+  try {
+    return { result: normalize(await call) };
+  } catch (error) {
+    if (error instanceof QuorateError) return { rejects: error.code };
+    throw error;
+  }
 }
 
 async function run(row: Row, age: Age, delayMs: number): Promise<Outcome> {
   let outcome: Outcome | undefined;
   await simulate({ seed: 1 }, async (world) => {
+    world.at("35s", () => {
+      throw new Error("the set-up or the call hangs");
+    });
     const ensemble = world.ensemble();
     await world.run("2s");
     const { leader } = ensemble;

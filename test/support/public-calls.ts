@@ -21,7 +21,7 @@ const returned = { DubboRegistration, FailedItems, LeasedItem, Registration, Ser
 
 export type Method = (...args: unknown[]) => unknown;
 
-interface PublicCall {
+export interface PublicCall {
   readonly name: string;
   readonly owner: object;
   readonly key: string;
