@@ -40,6 +40,12 @@ const config = rowsOf<Inspection>({ ...inspecting, before: setConfig("zero", "on
     write: setConfig("two"),
     call: (b) => b.change({ do: "roll-back-config", path, version: 1 }),
   },
+  {
+    name: "roll-back-config to A's version that does not parse",
+    write: setConfig("{", "{}"),
+    call: (b) => b.change({ do: "roll-back-config", path, version: 2 }),
+    rejects: "CHANGE_REFUSED",
+  },
 ]);
 
 const mutex = rowsOf<Inspection, { lease: Lease; holder: string }>(
