@@ -112,7 +112,7 @@ describe("ConfigWatcher", () => {
   test("update() with a history is applied once if its response is lost", async () => {
     await using config = await open(5);
     for (let round = 1; round <= 3; round++) {
-      const drop = routes.dropReply({ op: "multi" });
+      const drop = routes.dropReply({ op: "multi", path });
       expect((await config.update((draft) => void draft.n++)).value).toEqual({ n: round });
       await drop.dropped;
     }

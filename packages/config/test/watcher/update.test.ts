@@ -140,7 +140,7 @@ describe.each([undefined, 5])("ConfigWatcher with history: %s", (history) => {
     "set() writes once if the connection drops %s the write is applied",
     async (when) => {
       await using config = await openIt();
-      const drop = server.failNext({ op: history === undefined ? "setData" : "multi", when });
+      const drop = server.failNext({ op: history === undefined ? "setData" : "multi", path, when });
       const version = await config.set({ n: 1 });
       expect(await drop.settled).toBe("dropped");
       expect([version.value, await stored(), version.version]).toEqual([{ n: 1 }, { n: 1 }, 1]);
@@ -180,7 +180,7 @@ test("set() with a version rejects with an unknown outcome if the response and t
 
 test("update() with a history succeeds even if the response and the session are lost", async () => {
   await using config = await open('{"n": 0}', 5);
-  const drop = server.failNext({ op: "multi", when: "after" });
+  const drop = server.failNext({ op: "multi", path, when: "after" });
   void drop.settled.then(() => server.expireSession(client.session.id));
   expect((await config.update((draft) => void draft.n++)).value).toEqual({ n: 1 });
   expect((await other.exists(path))?.version).toBe(1);

@@ -14,6 +14,7 @@ export interface PlanOptions {
   /** Overwrite znodes whose data differs. Such znodes are left alone with `skip`, and are an error otherwise. */
   readonly overwrite?: true | undefined;
   readonly skip?: true | undefined;
+  readonly dryRun?: true | undefined;
   readonly signal: AbortSignal;
 }
 
@@ -37,7 +38,7 @@ export async function planImport(client: Client, tree: ExportedTree, options: Pl
   const { root = tree.root, overwrite, skip, signal } = options;
   const pathOf = (node: ExportedNode): string => (node.path === "" ? root : joinPath(root, node.path));
   for (const node of tree.nodes) validatePath(pathOf(node));
-  await client.sync(root, { signal });
+  await client.sync(root, { signal, quorum: options.dryRun !== true });
   const steps = await inBatches(tree.nodes, async (node): Promise<ImportStep> => {
     const path = pathOf(node);
     const stored = path === "/" ? undefined : await ignoreNoNode(client.get(path, { signal }));

@@ -58,6 +58,8 @@ async function recipesAt(
   kind: Kind,
   options: CallOptions,
 ): Promise<readonly Pick<Item, "kind" | "path">[]> {
+  // The caller is about to replace the data, and its checks must not rest on the state of a lagging server.
+  if (kind === "config" || kind === "counter") await client.sync(path, { ...options, quorum: true });
   const stat = await client.exists(path, options);
   if (stat === undefined || (stat.numChildren === 0 && stat.dataLength === 0)) return [];
   if (stat.dataLength > 0 && path !== "/") {

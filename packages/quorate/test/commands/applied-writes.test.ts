@@ -100,7 +100,7 @@ test("unlock reports the request if the wait for the release fails", async () =>
 
 test("config set reports a write whose response was lost as written", async () => {
   await call(["config", "set", "/app", "1"], server);
-  server.failNext({ op: "multi", when: "after" });
+  server.failNext({ op: "multi", path: "/app", when: "after" });
   expect(await call(["config", "set", "/app", "2"], server)).toMatchObject({ status: 0 });
 });
 
@@ -111,7 +111,8 @@ test.each([
   await client.create(`/from-${op}/job-0000000005`, null, { parents: true });
   const file = join(directory, op);
   await writeFile(file, (await call(["export", `/from-${op}`], server)).stdout);
-  server.failNext({ op, when: "after" });
+  // The path skips the quorum sync, which is a transaction too.
+  server.failNext({ op, path: /^(?!.*_sync_)/, when: "after" });
   expect(await call(["import", file, `/to-${op}`], server)).toMatchObject({
     status,
     stderr: expect.stringContaining(text),

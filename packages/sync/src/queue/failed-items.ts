@@ -7,6 +7,7 @@ import {
   TooLargeError,
 } from "@quorate/core";
 import {
+  asNotApplied,
   callOptionNames,
   ErrorCode,
   errorFromServer,
@@ -147,7 +148,8 @@ export class FailedItems<Value> {
     let request: PutRequest | undefined;
     const outcome = (): "unknown" | "not-applied" => (request?.isSent === true ? "unknown" : "not-applied");
     await withDeadline(callOptions, { op, path, options: callOptionNames, outcome }, async (inner) => {
-      request = await quorumRead(this.#client, path, inner, () => this.#readForRetry(id, item, inner));
+      const reading = quorumRead(this.#client, path, inner, () => this.#readForRetry(id, item, inner));
+      request = await reading.catch((error: unknown) => Promise.reject(asNotApplied(error)));
       if (request === undefined) throw errorFromServer(ErrorCode.NO_NODE, { op, path });
       if (await this.#producer.put(request, inner.signal)) return;
       const reason = "the queue has another item with the same key, so this one stays a dead letter";

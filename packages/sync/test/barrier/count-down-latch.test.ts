@@ -121,7 +121,7 @@ describe("CountDownLatch", () => {
     await using client = await zookeeper.connect();
     const latch = latchOf(client, 5);
     await latch.count();
-    const drop = zookeeper.server?.failNext({ when, op });
+    const drop = zookeeper.server?.failNext({ when, op, path: /^(?!.*_sync_)/ });
     expect(await latch.countDown()).toEqual({ count: 4, repeated: false });
     expect(await latch.countDown({ id: "a" })).toEqual({ count: 3, repeated: false });
     await latch.reset();

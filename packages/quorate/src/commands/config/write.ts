@@ -121,6 +121,8 @@ export function rollbackConfig(): Command {
   return setConnectedAction<[string, number], ConfigOptions>(
     command,
     async ({ client, out, signal }, [path, version], options) => {
+      // A version that a lagging server does not have yet would be restored without validation.
+      await client.sync(path, { signal, quorum: true });
       await requireConfigOrHistory(client, path, signal);
       await using watcher = await openConfig(client, path, options, { signal, fallback: "", isLenient: true });
       const wanted = (await watcher.history({ signal })).find((kept) => kept.version === version);

@@ -170,7 +170,7 @@ async function select(
   const { Queue } = await import("@quorate/sync");
   const { failed } = new Queue<Uint8Array>(run.client, path, { codec: "bytes" });
   const { client, signal } = run;
-  await client.sync(path, { signal });
+  await client.sync(path, { signal, quorum: true });
   const deadLetters = await readItemIds(client, joinPath(path, "failed"), { signal });
   if (deadLetters.length === 0) await checkIsQueue(run, path);
   const ids =

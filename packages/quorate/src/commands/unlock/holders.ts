@@ -2,7 +2,7 @@ import type { Client } from "@quorate/core";
 import { catchNoAuth, joinPath, nodeName, parentPath, pause } from "@quorate/core/internal";
 import { ignoreNoNode } from "@quorate/core/recipe";
 import { locksAt } from "@quorate/inspector/parts";
-import { contenderOf, type LockContender, revokeContender } from "@quorate/lock";
+import { contenderOf, type LockContender } from "@quorate/lock";
 import type { HeldLock } from "../locks/held-locks.ts";
 
 /**
@@ -11,7 +11,7 @@ import type { HeldLock } from "../locks/held-locks.ts";
  * @throws NoNodeError if the path does not exist
  */
 export async function readLocks(client: Client, path: string, signal: AbortSignal): Promise<HeldLock[]> {
-  await client.sync(path, { signal });
+  await client.sync(path, { signal, quorum: true });
   const listings = new Map([[path, await client.children(path, { signal })]]);
   // A semaphore has these directories, and its wait queue is recognized by its sibling.
   const parts = listings.get(path)?.includes("leases") ? [joinPath(path, "leases"), joinPath(path, "locks")] : [];
@@ -35,12 +35,6 @@ export async function readLocks(client: Client, path: string, signal: AbortSigna
     locks.push(lock);
   }
   return locks;
-}
-
-/** @returns false if the holder's znode no longer exists */
-export async function requestRelease(client: Client, holder: LockContender, signal: AbortSignal): Promise<boolean> {
-  await client.sync(holder.path, { signal });
-  return revokeContender(client, holder, { signal });
 }
 
 /** @returns false if the holder's znode no longer exists */

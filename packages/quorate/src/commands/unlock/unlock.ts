@@ -1,13 +1,13 @@
 import type { Client } from "@quorate/core";
 import { hex } from "@quorate/core/internal";
-import type { LockContender } from "@quorate/lock";
+import { type LockContender, revokeContender } from "@quorate/lock";
 import { awaitWrite, withProgress } from "../../cli/command.ts";
 import { confirm } from "../../cli/confirm.ts";
 import { CommandError, ExitStatus, UsageError } from "../../cli/exit-status.ts";
 import type { Run } from "../../cli/run.ts";
 import { safeLine } from "../../cli/safe-text.ts";
 import { contenderJson, formatLocks, type HeldLock, namesOf } from "../locks/held-locks.ts";
-import { deleteHolder, readLocks, requestRelease, waitForRelease } from "./holders.ts";
+import { deleteHolder, readLocks, waitForRelease } from "./holders.ts";
 
 export interface UnlockOptions {
   readonly force?: true;
@@ -42,7 +42,7 @@ export async function unlockHolders(run: Connected, path: string, options: Unloc
   }
   const results: { readonly holder: LockContender; readonly outcome: Outcome }[] = [];
   for (const holder of lock.holders) {
-    const acting = isForced ? evict(run, holder) : ask(run, holder, options.timeout ?? defaultWaitMs);
+    const acting = isForced ? evict(run, holder) : askForRelease(run, holder, options.timeout ?? defaultWaitMs);
     const outcome = await acting.catch((error: unknown) => {
       const done = results.map((one) => describeOutcome(path, one.holder, one.outcome));
       throw done.length === 0 ? error : withProgress(run, error, done.join("; "));
@@ -95,8 +95,13 @@ function questionFor({ path, holders }: HeldLock, isForced: boolean): string {
   return `A holder that loses ${safeLine(path)} may still be working when the next one starts. Delete the ${znodes} of ${namesOf(holders)}?`;
 }
 
-async function ask({ client, out, signal }: Connected, holder: LockContender, waitMs: number): Promise<Outcome> {
-  if (!(await awaitWrite(requestRelease(client, holder, signal), "whether the release was requested"))) return "gone";
+async function askForRelease(
+  { client, out, signal }: Connected,
+  holder: LockContender,
+  waitMs: number,
+): Promise<Outcome> {
+  const requesting = revokeContender(client, holder, { signal });
+  if (!(await awaitWrite(requesting, "whether the release was requested"))) return "gone";
   const waiting = waitForRelease(client, holder, waitMs, signal);
   return out.progress("waiting for the release", waiting).then(
     (isReleased) => (isReleased ? "released" : "requested"),
