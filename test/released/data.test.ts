@@ -29,6 +29,7 @@ const formats = {
   3: join(import.meta.dirname, "data/format-3"),
   4: join(import.meta.dirname, "data/format-4"),
   5: join(import.meta.dirname, "data/format-5"),
+  6: join(import.meta.dirname, "data/format-6"),
 };
 let server: EmbeddedServer;
 let client: Client;
@@ -181,7 +182,7 @@ describe.for(Object.entries(formats))("format %s", ([format, data]) => {
   });
 });
 
-describe.for([2, 3, 4, 5] as const)("format %s", (format) => {
+describe.for([2, 3, 4, 5, 6] as const)("format %s", (format) => {
   beforeEach(() => open(formats[format]));
 
   test("a schedule reads the stored history and catches up from the last stored run", async () => {
@@ -209,7 +210,7 @@ describe.for([2, 3, 4, 5] as const)("format %s", (format) => {
   });
 });
 
-describe.for([3, 4, 5] as const)("format %s", (format) => {
+describe.for([3, 4, 5, 6] as const)("format %s", (format) => {
   beforeEach(() => open(formats[format]));
 
   test("Queue reads stored keys and reasons, and frees the keys with the acks", async () => {
@@ -266,5 +267,24 @@ describe.for([3, 4, 5] as const)("format %s", (format) => {
     await using orders = await new ServiceRegistry(cutOff).discover("orders", { snapshotFile, snapshotAfterMs: 10 });
     expect(orders.source).toBe("snapshot");
     expect(orders.instances.map(({ payload }) => payload)).toEqual(Array.from({ length: 4 }, () => ({ zone: "a" })));
+  });
+});
+
+describe("format 6", () => {
+  beforeEach(() => open(formats[6]));
+
+  test("instances() lists stored reports next to a new one, and compares them with each new version", async () => {
+    await using config = await ConfigWatcher.open(client, "/config/reported", { report: { id: "new" } });
+    await expect
+      .poll(() => config.instances())
+      .toMatchObject([
+        { id: "lenient", state: "applied", version: 1, source: "server", issues: [] },
+        { id: "new", state: "applied", version: 1 },
+        { id: "strict", state: "rejected", version: 0, reason: "schema", issues: ["db.port"] },
+      ]);
+    await config.set({ db: { port: 2 } });
+    await expect
+      .poll(async () => (await config.instances()).map(({ state }) => state))
+      .toEqual(["behind", "applied", "behind"]);
   });
 });

@@ -23,8 +23,9 @@ import {
   WorkerId,
 } from "@quorate/sync";
 import { EmbeddedServer } from "@quorate/testing";
+import * as z from "zod";
 
-const directory = argv[2] ?? "test/released/data/format-5";
+const directory = argv[2] ?? "test/released/data/format-6";
 await mkdir(directory, { recursive: true });
 
 // The clocks are set years back, so that the stored times are in the past on every machine.
@@ -117,6 +118,14 @@ await new IdGenerator(client, "/ids/orders", { blockSize: 10 }).next();
 await WorkerId.acquire(client, "/ids/workers", { count: 2 });
 
 await (await registry.discover("orders", { snapshotFile: join(directory, "orders.snapshot") })).close();
+
+// Reports exist from format 6 on.
+const numeric = z.object({ db: z.object({ port: z.number() }) });
+await client.create("/config/reported", '{"db":{"port":1}}');
+const reporter = await ConfigWatcher.open(client, "/config/reported", { report: { id: "lenient" } });
+await ConfigWatcher.open(client, "/config/reported", { schema: numeric, report: { id: "strict" } });
+await client.set("/config/reported", '{"db":{"port":"one"}}');
+while ((await reporter.instances()).filter(({ state }) => state !== "behind").length < 2) await pause(10);
 
 const { zxid, znodes } = server.snapshot();
 const kept = znodes.filter(({ path }) => !path.startsWith("/zookeeper")).map(({ acl: _open, ...znode }) => znode);
