@@ -69,6 +69,13 @@ test("completion offers common options before the command name, and commands aft
   expect(await offered(["--connect", "zk:2181", "--json", "regi"])).toEqual(["register"]);
 });
 
+test("completion offers config status and the options of a rollout", async () => {
+  expect(await offered(["config", "sta"])).toEqual(["status"]);
+  expect(await offered(["config", "set", "/x", "--sch"])).toEqual(["--schema"]);
+  expect(await offered(["config", "set", "/x", "--schema", "/"])).toEqual([]);
+  await expectOffered(["config", "status", "/config/a"], ["/config/api", "/config/app"]);
+});
+
 test("completion offers no znodes for files, other arguments or the child command", async () => {
   const before = server.stats.lastZxid;
   expect(await offered(["set", "/x", "--file", "/"])).toEqual([]);

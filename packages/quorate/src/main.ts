@@ -1,5 +1,5 @@
 import { commandGroups } from "./cli/command-table.ts";
-import { ExitStatus } from "./cli/exit-status.ts";
+import { ExitStatus, userCode } from "./cli/exit-status.ts";
 import { handleOutputErrors, stdoutClosed } from "./cli/interrupt.ts";
 import { run } from "./cli/program.ts";
 
@@ -7,3 +7,4 @@ handleOutputErrors();
 const status = await run(process.argv.slice(2), { groups: commandGroups });
 // If the output could not be written, the command has failed, whatever its result was.
 process.exitCode = stdoutClosed.reason === ExitStatus.failed ? ExitStatus.failed : status;
+if (userCode.hasRun) process.stdout.write("", () => process.stderr.write("", () => process.exit()));

@@ -27,6 +27,9 @@ export const ExitStatus = {
   brokenPipe: 141,
 } as const;
 
+/** Set when the command runs a user's module, whose timers and sockets must not keep the process alive. */
+export const userCode = { hasRun: false };
+
 /** The status that a shell reports for a process killed by a signal. */
 export function statusOfSignal(signalNumber: number): number {
   return 128 + signalNumber;

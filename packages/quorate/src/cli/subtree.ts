@@ -15,6 +15,8 @@ export interface SubtreeOptions {
   readonly maxNodes?: number | undefined;
   /** Called for each znode without read permission, which is then skipped. By default such a znode is an error. */
   readonly onForbidden?: ((path: string) => void) | undefined;
+  /** Selects descendants that are not read, along with their subtrees. */
+  readonly isSkipped?: ((path: string) => boolean) | undefined;
   readonly signal: AbortSignal;
 }
 
@@ -58,7 +60,7 @@ export async function readSubtree(client: Client, root: string, options: Subtree
       const batch = level.slice(at, at + batchSize);
       // Spreading the paths into one push() could exceed the argument limit.
       for (const paths of await Promise.all(batch.map((path) => read(path, depth))))
-        for (const path of paths) next.push(path);
+        for (const path of paths) if (options.isSkipped?.(path) !== true) next.push(path);
     }
     level = next;
   }

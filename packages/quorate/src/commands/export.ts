@@ -19,7 +19,7 @@ export function exportTree(): Command {
       arguments: [["[path]", "default /"]],
       summary: "Export a subtree as JSON",
       details:
-        "Paths are relative to the exported root, so import can place them elsewhere. Skips /zookeeper, and ephemeral znodes unless --ephemeral is set. Container and TTL znodes are imported as persistent, because servers do not report their type. The export is not a snapshot: concurrent changes may or may not be included.",
+        "Paths are relative to the exported root, so import can place them elsewhere. Skips /zookeeper, the reports of configuration watchers, and ephemeral znodes unless --ephemeral is set. Container and TTL znodes are imported as persistent, because servers do not report their type. The export is not a snapshot: concurrent changes may or may not be included.",
       examples: [
         ["export /config -o config.json", "write to a file"],
         ["export /config | jq '.nodes[].path'", "write to stdout"],
@@ -34,10 +34,16 @@ export function exportTree(): Command {
   return setConnectedAction<[string?], Options>(command, async ({ client, out, signal }, [root = "/"], options) => {
     const { inBatches, readSubtree } = await import("../cli/subtree.ts");
     const { aclText } = await import("../cli/acl-text.ts");
-    const found = await out.progress(`reading ${root}`, readSubtree(client, root, { signal }));
+    const { configOfReports, historyName, nodeName, parentPath } = await import("@quorate/core/internal");
+    const isSkipped = (path: string): boolean => configOfReports(path) !== undefined;
+    const found = await out.progress(`reading ${root}`, readSubtree(client, root, { signal, isSkipped }));
+    const parents = new Set(found.slice(1).map(({ path }) => parentPath(path)));
     const kept = found.filter(
-      ({ path, stat }) =>
-        !/^\/zookeeper(\/|$)/.test(path) && (kindOf(stat) === "persistent" || options.ephemeral === true),
+      ({ path, depth, stat }) =>
+        !/^\/zookeeper(\/|$)/.test(path) &&
+        // A directory without histories may exist only for reports.
+        (depth === 0 || nodeName(path) !== historyName || parents.has(path) || stat.dataLength > 0) &&
+        (kindOf(stat) === "persistent" || options.ephemeral === true),
     );
     const nodes = await inBatches(kept, async ({ path, data }): Promise<ExportedNode> => {
       const acl = options.acl === true ? { acl: (await client.getAcl(path, { signal })).acl.map(aclText) } : {};

@@ -1,7 +1,9 @@
+import { ConfigWatcher } from "@quorate/config";
 import { connect } from "@quorate/core";
 import { Queue } from "@quorate/sync";
 import { EmbeddedServer } from "@quorate/testing";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { eventually } from "../../../../test/support/eventually.ts";
 import { call } from "../support/call.ts";
 
 test("check reports a server that has stopped, and exits with 6 if all have", async () => {
@@ -74,4 +76,52 @@ test("check exits with 7 and names the queue that it cannot decide within --time
     7,
     { healthy: false, problems: [], undecided: [{ code: "queue-stalled", path: "/jobs" }] },
   ]);
+});
+
+/** Rejects each key whose value is not a boolean. */
+const flagsSchema = {
+  "~standard": {
+    version: 1,
+    vendor: "test",
+    validate(value: unknown) {
+      const keys = Object.entries(value as object).filter(([, flag]) => typeof flag !== "boolean");
+      return keys.length === 0 ? { value } : { issues: keys.map(([key]) => ({ message: "no flag", path: [key] })) };
+    },
+  },
+} as const;
+
+test("check of a configuration or its ancestors reports a rejected version until the rollback", async () => {
+  await using server = await EmbeddedServer.start();
+  await using client = await connect(server.connectString);
+  await client.create("/app/flags", '{"beta":true}', { parents: true });
+  await using _watcher = await ConfigWatcher.open(client, "/app/flags", { schema: flagsSchema, report: true });
+  await using writer = await ConfigWatcher.open(client, "/app/flags", { history: 5 });
+  await writer.set({ "beta\u001b[2J\n": "yes" });
+  await eventually(async () => expect((await call(["check"], server)).status).toBe(1));
+  for (const path of ["/", "/app", "/app/flags"]) {
+    const { status, stdout } = await call(["check", path], server);
+    expect(status).toBe(1);
+    expect(stdout).toMatch(/^\/app\/flags {2}version 1 rejected by 1 of 1 instance: beta\\\S+ .*\[config-rejected\]\n/);
+    expect(stdout).toContain(`1 problem; checked 1 recipe in ${path}\n`);
+  }
+  expect((await call(["check", "--ignore", "config-rejected"], server)).status).toBe(0);
+  expect((await call(["check", "/app/flags", "--exclude", "/app/.history"], server)).status).toBe(0);
+  expect((await call(["config", "rollback", "/app/flags", "0"], server)).status).toBe(0);
+  for (const path of ["/", "/app", "/app/flags"]) expect((await call(["check", path], server)).status).toBe(0);
+});
+
+test("check reports a deleted configuration that a watcher without a default rejects", async () => {
+  await using server = await EmbeddedServer.start();
+  await using client = await connect(server.connectString);
+  await client.create("/app/flags", "{}", { parents: true });
+  await using _strict = await ConfigWatcher.open(client, "/app/flags", { report: true });
+  await using _lenient = await ConfigWatcher.open(client, "/app/flags", { report: true, default: {} });
+  await client.delete("/app/flags");
+  const problem = { code: "config-rejected", kind: "config", path: "/app/flags", advice: expect.any(String) };
+  await eventually(async () =>
+    expect(JSON.parse((await call(["check", "--json"], server)).stdout).problems).toEqual([
+      { ...problem, message: "missing znode rejected by 1 of 2 instances" },
+    ]),
+  );
+  expect((await call(["check", "/app/.history"], server)).stdout).toContain("checked 0 recipes");
 });

@@ -51,6 +51,15 @@ export interface ConfigWrite {
   readonly fallback: ConfigFormat;
 }
 
+/** The format in which the new text is parsed. */
+export function formatOfWrite({ path, stored, text, format, declared = [], fallback }: ConfigWrite): ConfigFormat {
+  if (format !== undefined) return format;
+  const current = storedFormats(path, stored);
+  // JSON that replaces JSON changes no format, whatever its file is called.
+  if (current[0] === "json" && formatsOfText(text)[0] === "json") return "json";
+  return declared.find((one) => current.includes(one)) ?? declared[0] ?? current[0] ?? fallback;
+}
+
 /**
  * Validates a string that is about to replace a configuration. Unless the user chose a format, the string must have the
  * format of the configuration.
@@ -62,9 +71,7 @@ export async function writeProblem(write: ConfigWrite): Promise<TextProblem | un
   if (write.format !== undefined) return strictProblem(text, write.format);
   const current = storedFormats(path, stored);
   const apparent = formatsOfText(text);
-  // JSON that replaces JSON changes no format, whatever its file is called.
-  if (current[0] === "json" && apparent[0] === "json") return parseProblem(text, "json");
-  const format = declared.find((one) => current.includes(one)) ?? declared[0] ?? current[0] ?? write.fallback;
+  const format = formatOfWrite(write);
   const [expected = format] = current;
   // YAML readers accept JSON.
   const isCompatible = (one: ConfigFormat): boolean => one === "json" && expected === "yaml";

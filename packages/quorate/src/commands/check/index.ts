@@ -26,6 +26,7 @@ const codes: Readonly<Record<Problem["code"], true>> = {
   "shards-unowned": true,
   "election-no-candidates": true,
   "service-no-instances": true,
+  "config-rejected": true,
   "server-unreachable": true,
   "server-no-quorum": true,
 };

@@ -2,6 +2,7 @@ import { Command } from "commander";
 import { addExamples } from "../../cli/command.ts";
 import { diffConfig } from "./diff.ts";
 import { configHistory, getConfig, watchConfig } from "./read.ts";
+import { configStatus } from "./rollout.ts";
 import { editConfig, rollbackConfig, setConfig } from "./write.ts";
 
 export function config(): Command {
@@ -10,7 +11,16 @@ export function config(): Command {
     .description(
       "Manage a configuration stored in one znode. Text that does not parse is rejected before it is written, and recent versions are kept in the history format of @quorate/config. Applications watch it with ConfigWatcher.",
     );
-  const subs = [getConfig(), setConfig(), editConfig(), watchConfig(), configHistory(), diffConfig(), rollbackConfig()];
+  const subs = [
+    getConfig(),
+    setConfig(),
+    editConfig(),
+    watchConfig(),
+    configHistory(),
+    diffConfig(),
+    rollbackConfig(),
+    configStatus(),
+  ];
   for (const sub of subs) command.addCommand(sub);
   return addExamples(command, [
     ["config set /config/app '{\"limit\":10}'", "write a new version"],

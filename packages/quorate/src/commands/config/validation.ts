@@ -2,6 +2,7 @@ import { codecNamed } from "@quorate/config";
 import {
   type ConfigFormat,
   type ConfigWrite,
+  formatOfName,
   formatsOfText,
   parseProblem,
   storedFormats,
@@ -22,6 +23,14 @@ export function detectFormat(path: string, text: string): ConfigFormat {
  */
 export function fallbackFormat(text: string, ...names: readonly string[]): ConfigFormat {
   return names.some((name) => /\.txt$/i.test(name)) && formatsOfText(text)[0] !== "json" ? "text" : "json";
+}
+
+/** Describes a rollback from `stored` to `text`. */
+export async function restoringWrite(path: string, stored: string, text: string): Promise<ConfigWrite> {
+  const declared = formatOfName(path) === undefined ? formatsOfText(text) : undefined;
+  // A rollback usually repairs a broken text, which is no evidence of a format.
+  const isBroken = (await parseProblem(stored, detectFormat(path, stored))) !== undefined;
+  return { path, stored: isBroken ? "" : stored, text, declared, fallback: fallbackFormat(text, path) };
 }
 
 /** @throws CommandError with the position of the syntax error */

@@ -2,25 +2,39 @@ import { createReadStream } from "node:fs";
 import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { formatOfName, formatsOfText, parseProblem } from "@quorate/inspector/parts";
-import type { Command } from "commander";
-import { awaitWrite, serverCommand, setConnectedAction } from "../../cli/command.ts";
-import { CommandError, ExitStatus } from "../../cli/exit-status.ts";
+import { formatOfName } from "@quorate/inspector/parts";
+import { type Command, Option } from "commander";
+import { awaitWrite, serverCommand, setAction, setConnectedAction } from "../../cli/command.ts";
+import { type ConnectionOptions, withClient } from "../../cli/connection.ts";
+import { CommandError, ExitStatus, UsageError } from "../../cli/exit-status.ts";
 import { inputData, readUpTo } from "../../cli/input.ts";
 import { decodeText } from "../../cli/input-text.ts";
-import { parseCount } from "../../cli/option-values.ts";
+import { parseCount, parseDuration } from "../../cli/option-values.ts";
 import { checkRecipePath } from "../../cli/recipe-path.ts";
 import { safeLine } from "../../cli/safe-text.ts";
 import { spawnEditor } from "../../cli/spawn.ts";
-import { addConfigOptions, type ConfigOptions, openConfig, requireConfigOrHistory, versionJson } from "./store.ts";
-import { assertWritable, detectFormat, fallbackFormat } from "./validation.ts";
+import { finishWrite } from "./rollout.ts";
+import { loadSchema } from "./schema.ts";
+import { addConfigOptions, type ConfigOptions, openConfig, requireConfigOrHistory } from "./store.ts";
+import { assertWritable, detectFormat, fallbackFormat, restoringWrite } from "./validation.ts";
 
-interface Options extends ConfigOptions {
+type WriteOptions = ConfigOptions & { readonly schema?: string };
+
+function addWriteOptions(command: Command): Command {
+  const wait = new Option("--wait [duration]", "wait until every reporting instance has applied the version");
+  return addConfigOptions(command)
+    .option("--schema <file>", "validate with the Standard Schema that this module exports as its default")
+    .addOption(wait.preset("1m").argParser(parseDuration));
+}
+
+interface Options extends WriteOptions, ConnectionOptions {
+  readonly dryRun?: true;
   readonly file?: string;
   readonly version?: number;
 }
 
 export function setConfig(): Command {
+  const dryRun = new Option("--dry-run", "only validate the text, without connecting to a server");
   const command = serverCommand(
     {
       name: "set",
@@ -35,30 +49,45 @@ export function setConfig(): Command {
         ["config set /config/app '{\"limit\":10}'", "JSON"],
         ["config set /config/app --file app.yaml", "YAML; comments are preserved"],
         ["config set /config/app --version 3 < app.json", "only if the version is still 3; otherwise status 4"],
+        ["config set /config/app -f app.json --schema app.mjs --wait", "validate, write, and wait for the instances"],
       ],
     },
     (own) =>
-      addConfigOptions(own)
+      addWriteOptions(own)
+        .addOption(dryRun.conflicts(["wait", "version", "keep", "author"]))
         .option("-f, --file <file>", "read the text from a file; - for stdin")
         .option("--version <number>", "write only if the current version matches", parseCount),
   );
-  return setConnectedAction<[string, string?], Options>(
-    command,
-    async ({ client, out, signal }, [path, argument], options) => {
-      const { file, version, format } = options;
-      const data = await inputData(out, argument, file === undefined ? {} : { file });
-      const text = decodeText(Buffer.from(data ?? ""), "the text");
-      await checkRecipePath(client, path, "config", { signal });
-      await using watcher = await openConfig(client, path, options, { signal, fallback: "", isLenient: true });
-      const extension = formatOfName(file ?? "");
-      const declared = extension && [extension];
-      const fallback = fallbackFormat(text, path, file ?? "");
-      const what = file === undefined || file === "-" ? "the text" : `the file ${file}`;
-      await assertWritable(out, { path, stored: watcher.value, text, format, declared, fallback }, what);
-      const written = await awaitWrite(watcher.set(text, { signal, version }), "whether it was written");
-      out.applied(versionJson(path, written), () => out.line(`${safeLine(path)} now has version ${written.version}`));
-    },
-  );
+  return setAction<[string, string?], Options>(command, async (run, [path, argument], options) => {
+    const { out, signal } = run;
+    const assertValid = await loadSchema(options.schema, signal);
+    const { file, version, format } = options;
+    const data = await inputData(out, argument, file === undefined ? {} : { file });
+    const text = decodeText(Buffer.from(data ?? ""), "the text");
+    const extension = formatOfName(file ?? "");
+    const declared = extension && [extension];
+    const fallback = fallbackFormat(text, path, file ?? "");
+    const what = file === undefined || file === "-" ? "the text" : `the file ${file}`;
+    const validate = async (stored: string): Promise<void> => {
+      const write = { path, stored, text, format, declared, fallback };
+      await assertWritable(out, write, what);
+      await assertValid?.(write, what);
+    };
+    if (options.dryRun === true) {
+      await validate("");
+      const verdict = assertValid === undefined ? "has valid syntax" : "is valid";
+      return out.result({ path, valid: true }, () => out.line(`${safeLine(what)} ${verdict}; nothing was written`));
+    }
+    await withClient(run, options, (client) =>
+      out.progress(`waiting for a response from ${options.connect}`, async () => {
+        await checkRecipePath(client, path, "config", { signal });
+        await using watcher = await openConfig(client, path, options, { signal, fallback: "", isLenient: true });
+        await validate(watcher.value);
+        const written = await awaitWrite(watcher.set(text, { signal, version }), "whether it was written");
+        await finishWrite({ ...run, client }, command, watcher, written);
+      }),
+    );
+  });
 }
 
 export function editConfig(): Command {
@@ -74,10 +103,11 @@ export function editConfig(): Command {
         ["EDITOR=nano quorate config edit /config/app --format yaml", "YAML"],
       ],
     },
-    addConfigOptions,
+    addWriteOptions,
   );
-  return setConnectedAction<[string], ConfigOptions>(command, async (run, [path], options) => {
+  return setConnectedAction<[string], WriteOptions>(command, async (run, [path], options) => {
     const { client, out, signal } = run;
+    const assertValid = await loadSchema(options.schema, signal);
     await checkRecipePath(client, path, "config", { signal });
     decodeText((await client.get(path, { signal })).data ?? new Uint8Array(), "the text");
     await using watcher = await openConfig(client, path, options, { signal, fallback: "", isLenient: true });
@@ -87,15 +117,16 @@ export function editConfig(): Command {
     const { format } = options;
     const fallback = format ?? detectFormat(path, before);
     const file = await editedFile(before, fallback === "text" ? "txt" : fallback);
+    let written: typeof version | undefined;
     try {
       // Ctrl-C belongs to the editor while it is open.
       await run.interrupt.ignoring("SIGINT", out.withoutProgress(edit(file.path)));
       const text = await file.read();
-      if (text === before) out.result(versionJson(path, watcher.version), () => out.line("unchanged"));
-      else {
-        await assertWritable(out, { path, stored: before, text, format, fallback });
-        const written = await awaitWrite(watcher.set(text, { version, signal }), "whether it was written");
-        out.applied(versionJson(path, written), () => out.line(`${safeLine(path)} now has version ${written.version}`));
+      if (text !== before) {
+        const write = { path, stored: before, text, format, fallback };
+        await assertWritable(out, write);
+        await assertValid?.(write, "the text");
+        written = await awaitWrite(watcher.set(text, { version, signal }), "whether it was written");
       }
       await file.remove().catch(() => out.warn(`could not delete ${file.path}`));
     } catch (error) {
@@ -103,6 +134,10 @@ export function editConfig(): Command {
       else await file.remove();
       throw error;
     }
+    if (written !== undefined) return finishWrite(run, command, watcher, written);
+    const current = watcher.version;
+    await assertValid?.({ path, stored: current.value, text: current.value, format, fallback }, "the unchanged text");
+    await finishWrite(run, command, watcher, current, "unchanged");
   });
 }
 
@@ -116,33 +151,35 @@ export function rollbackConfig(): Command {
         "Exits with status 3 if that version is not in the history, or 2 if it does not parse or has another format than the current text. Use --format to change the format.",
       examples: [["config rollback /config/app 3", "restore version 3; see 'config history'"]],
     },
-    addConfigOptions,
+    addWriteOptions,
   ).argument("<version>", "a version listed by 'config history'", parseCount);
-  return setConnectedAction<[string, number], ConfigOptions>(
-    command,
-    async ({ client, out, signal }, [path, version], options) => {
-      // A version that a lagging server does not have yet would be restored without validation.
-      await client.sync(path, { signal, quorum: true });
-      await requireConfigOrHistory(client, path, signal);
-      await using watcher = await openConfig(client, path, options, { signal, fallback: "", isLenient: true });
-      const wanted = (await watcher.history({ signal })).find((kept) => kept.version === version);
-      // Readers would reject a version that does not parse.
-      if (wanted?.value !== undefined) {
-        const { value } = wanted;
-        const declared = formatOfName(path) === undefined ? formatsOfText(value) : undefined;
-        // A rollback usually repairs a broken text, which is no evidence of a format.
-        const isBroken = (await parseProblem(watcher.value, detectFormat(path, watcher.value))) !== undefined;
-        const write = { path, stored: isBroken ? "" : watcher.value, text: value, format: options.format, declared };
-        await assertWritable(out, { ...write, fallback: fallbackFormat(value, path) }, `version ${version}`);
-      }
-      const written = await awaitWrite(watcher.rollback(wanted ?? version, { signal }), "whether it was restored");
-      const text =
-        written.mzxid === wanted?.mzxid
-          ? `${safeLine(path)} already has version ${version}; nothing was written`
-          : `${safeLine(path)} now has version ${written.version}, restored from version ${version}`;
-      out.applied(versionJson(path, written), () => out.line(text));
-    },
-  );
+  return setConnectedAction<[string, number], WriteOptions>(command, async (run, [path, version], options) => {
+    const { client, out, signal } = run;
+    const assertValid = await loadSchema(options.schema, signal);
+    // A version that a lagging server does not have yet would be restored without validation.
+    await client.sync(path, { signal, quorum: true });
+    await requireConfigOrHistory(client, path, signal);
+    await using watcher = await openConfig(client, path, options, { signal, fallback: "", isLenient: true });
+    const wanted = (await watcher.history({ signal })).find((kept) => kept.version === version);
+    const what = `version ${version}`;
+    if (assertValid !== undefined) {
+      if (wanted === undefined) throw new CommandError(`${what} of ${path} is not in the history`, ExitStatus.noNode);
+      // Lenient decoding replaces invalid bytes, but the rollback would restore them.
+      if (wanted.value?.includes("\ufffd") !== false) throw new UsageError(`${what} is empty or is not UTF-8 text`);
+    }
+    // Readers would reject a version that does not parse.
+    if (wanted?.value !== undefined) {
+      const write = { ...(await restoringWrite(path, watcher.value, wanted.value)), format: options.format };
+      await assertWritable(out, write, what);
+      await assertValid?.(write, what);
+    }
+    const written = await awaitWrite(watcher.rollback(wanted ?? version, { signal }), "whether it was restored");
+    const text =
+      written.mzxid === wanted?.mzxid
+        ? `${safeLine(path)} already has version ${version}; nothing was written`
+        : `${safeLine(path)} now has version ${written.version}, restored from version ${version}`;
+    await finishWrite(run, command, watcher, written, text);
+  });
 }
 
 /** A temporary file for the user to edit. Only its owner can read it. */

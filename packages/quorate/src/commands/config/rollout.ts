@@ -1,0 +1,129 @@
+import { type ConfigInstance, type ConfigVersion, type ConfigWatcher, instanceReader } from "@quorate/config";
+import type { Client } from "@quorate/core";
+import { pause, timers } from "@quorate/core/internal";
+import { parseProblem, writeProblem } from "@quorate/inspector/parts";
+import type { Command } from "commander";
+import { optionalRead, serverCommand, setConnectedAction, withProgress } from "../../cli/command.ts";
+import { commonOptions } from "../../cli/common-options.ts";
+import { enclosingShell } from "../../cli/enclosing-shell.ts";
+import { CommandError, ExitStatus } from "../../cli/exit-status.ts";
+import type { Run } from "../../cli/run.ts";
+import { safeLine } from "../../cli/safe-text.ts";
+import { quoteWord } from "../shell/words.ts";
+import { versionJson } from "./store.ts";
+import { detectFormat, restoringWrite } from "./validation.ts";
+
+type Connected = Run & { readonly client: Client };
+
+const noReports = (path: string): string => `no instance reports on ${path}; open the watchers with { report: true }`;
+
+export function configStatus(): Command {
+  const command = serverCommand({
+    name: "status",
+    arguments: [["<path>", ""]],
+    summary: "Show which version each instance uses",
+    details:
+      "Lists the watchers that have the option 'report'. Exits with status 0 if all have applied the current version, 1 if one has rejected it or is behind, and 3 if none reports.",
+    examples: [["config status /config/app", "has the last change reached every instance?"]],
+  });
+  return setConnectedAction<[string]>(command, async ({ client, out, signal }, [path]) => {
+    const { mzxid, instances } = await instanceReader(client, path)({ signal });
+    const rows = instances.map((one) =>
+      [one.id, one.source === "server" ? String(one.version) : one.source, one.state, issuesOf(one)].map(safeLine),
+    );
+    out.result({ path, mzxid, instances }, () => {});
+    if (instances.length === 0) throw new CommandError(noReports(path), ExitStatus.noNode);
+    if (!out.isJson) await out.table(["INSTANCE", "VERSION", "STATE", "ISSUES"], rows);
+    return instances.every(({ state }) => state === "applied") ? ExitStatus.ok : ExitStatus.no;
+  });
+}
+
+/**
+ * Prints the result of a write. With `--wait`, it also waits for the instances.
+ *
+ * @throws CommandError unless all of them apply the version
+ */
+export async function finishWrite(
+  run: Connected,
+  command: Command,
+  watcher: ConfigWatcher<string>,
+  written: ConfigVersion<string>,
+  text = `${safeLine(watcher.path)} now has version ${written.version}`,
+): Promise<void> {
+  const [{ out }, { path }, { wait }] = [run, watcher, command.opts<{ wait?: number }>()];
+  if (wait === undefined) return out.applied(versionJson(path, written), () => out.line(text));
+  if (!out.isJson) out.line(text);
+  const subject = `version ${written.version}`;
+  const waiting = out.progress("waiting for the instances", awaitInstances(run, path, written, wait));
+  const outcome = await waiting.catch(() => ({ state: "unknown", instances: [] }));
+  out.applied({ ...versionJson(path, written), ...outcome }, () => {});
+  const { state, instances } = await waiting.catch((error: unknown) => {
+    throw withProgress(run, error, `${subject} is stored`);
+  });
+  const some = instances.filter((one) => one.state === state);
+  const names = `${some.length} of ${instances.length} (${list(some.map(({ id }) => id))})`;
+  if (state === "applied") return out.isJson ? undefined : out.note(`${subject} is applied by ${safeLine(names)}`);
+  if (state === "replaced") throw new CommandError(`another change has replaced ${subject}`, ExitStatus.conflict);
+  const but = `${subject} is stored, but`;
+  if (state === "unreported") throw new CommandError(`${but} ${noReports(path)}`, ExitStatus.noNode);
+  if (state === "behind") throw new CommandError(`${but} not yet applied by ${names}`, ExitStatus.timeout);
+  // The version before this one may be invalid too, and a recreated znode repeats version numbers.
+  const kept = (await optionalRead(run, (options) => watcher.history(options))) ?? [];
+  const good = kept.find(({ mzxid }) => some.some((one) => one.mzxid === mzxid));
+  const advice =
+    good?.value !== undefined && kept.find(({ version }) => version === good.version) === good
+      ? `to undo it: ${await rollbackLine(command, path, written.value, good.version, good.value)}`
+      : "write a valid version";
+  const message = `${but} rejected by ${names}: ${list(some.map(issuesOf))}; ${advice}`;
+  if (run.signal.aborted) out.warn(safeLine(message));
+  throw new CommandError(message, ExitStatus.no);
+}
+
+async function awaitInstances(
+  { client, out, signal }: Connected,
+  path: string,
+  written: ConfigVersion<string>,
+  waitMs: number,
+): Promise<{ state: ConfigInstance["state"] | "replaced" | "unreported"; instances: ConfigInstance[] }> {
+  const endsAt = timers.performance.now() + waitMs;
+  const read = instanceReader(client, path);
+  const ids = new Set<string>();
+  // Instances may have had no place for their reports before the znode existed.
+  if (written.version === 0) await pause(Math.min(waitMs, 2_500), signal);
+  for (;;) {
+    const leftMs = Math.max(0, endsAt - timers.performance.now());
+    const { mzxid, instances } = await read({ signal, timeoutMs: Math.ceil(leftMs) + 2_000 });
+    const worst = (["rejected", "behind", "applied"] as const).find((one) => instances.some((it) => it.state === one));
+    const state = mzxid === written.mzxid ? (worst ?? "unreported") : "replaced";
+    if (state !== "behind" || leftMs === 0) {
+      for (const { id } of instances) ids.delete(id);
+      if (ids.size > 0) out.warn(`stopped reporting during the wait: ${safeLine(list([...ids]))}`);
+      return { state, instances };
+    }
+    for (const { id } of instances) ids.add(id);
+    await pause(Math.min(leftMs, 250 + instances.length), signal);
+  }
+}
+
+/** The command that restores `text`, with the servers and identity of this command. */
+async function rollbackLine(command: Command, path: string, stored: string, to: number, text: string): Promise<string> {
+  const words = [...(enclosingShell.getStore() ? [] : ["quorate"]), "config", "rollback", path, String(to)];
+  const format = detectFormat(path, text);
+  if (await writeProblem(await restoringWrite(path, stored, text)))
+    words.push("--format", (await parseProblem(text, format)) ? "text" : format);
+  for (const option of commonOptions) {
+    const value: unknown = command.getOptionValue(option.attributeName());
+    if (command.getOptionValueSource(option.attributeName()) !== "cli" || typeof value === "number") continue;
+    words.push(`--${option.name()}`, ...(typeof value === "string" ? [value] : []));
+  }
+  return words.map(quoteWord).join(" ");
+}
+
+function issuesOf({ reason, issues }: ConfigInstance): string {
+  return issues.join(", ") || (reason === undefined ? "" : `(${reason})`);
+}
+
+function list(all: readonly string[]): string {
+  const texts = [...new Set(all)];
+  return texts.slice(0, 10).join(", ") + (texts.length > 10 ? ` and ${texts.length - 10} more` : "");
+}

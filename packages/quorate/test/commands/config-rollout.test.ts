@@ -1,0 +1,192 @@
+import { ConfigWatcher } from "@quorate/config";
+import type { Client } from "@quorate/core";
+import type { EmbeddedServer } from "@quorate/testing";
+import { afterEach, expect, test, vi } from "vitest";
+import { eventually } from "../../../../test/support/eventually.ts";
+import { skipWithout } from "../../../../test/support/platform.ts";
+import { useClient } from "../../../../test/support/use-server.ts";
+import { commandGroups } from "../../src/cli/command-table.ts";
+import { Interpreter } from "../../src/commands/shell/interpreter.ts";
+import { wordsOf } from "../../src/commands/shell/words.ts";
+import { Call, type Called, call } from "../support/call.ts";
+
+let server: EmbeddedServer;
+let client: Client;
+
+const path = "/config/my app";
+const reports = "/config/.history/my app@instances";
+const config = (...args: string[]): Promise<Called> => call(["config", ...args], server);
+
+useClient(
+  async (scene) => {
+    ({ server, client } = scene);
+    await config("set", path, '{"on":true}');
+  },
+  { scope: "test" },
+);
+
+afterEach(() => {
+  vi.restoreAllMocks();
+  vi.unstubAllEnvs();
+  process.exitCode = undefined;
+});
+
+/** Opens a watcher that requires a boolean at `key`, and waits for its report. */
+async function instance(id: string, key = "on"): Promise<ConfigWatcher<unknown>> {
+  const validate = (value: unknown) =>
+    typeof (value as { on?: unknown }).on === "boolean" ? { value } : { issues: [{ message: "no", path: [key] }] };
+  const schema = { "~standard": { version: 1, vendor: "test", validate } } as const;
+  const watcher = await ConfigWatcher.open(client, path, { schema, report: { id } });
+  await eventually(async () => (await watcher.instances()).some((one) => one.id === id));
+  return watcher;
+}
+
+/** Creates the report of an instance that never reads another version. */
+async function stuck(id: string): Promise<void> {
+  const report = { format: 1, id, version: 0, mzxid: "1", source: "server", seen: "1" };
+  await client.create(`${reports}/stuck`, JSON.stringify(report), { parents: true });
+}
+
+/** Starts a write, and resolves when it is stored. */
+async function waiting(...args: string[]): Promise<Call> {
+  const running = new Call(["config", "set", path, '{"on":false}', "--wait", ...args], server);
+  await eventually(async () => (await client.exists(path))?.version === 1);
+  return running;
+}
+
+/** Also waits until the command reads the reports, which it does after the response to its write. */
+async function polling(): Promise<Call> {
+  const children = vi.spyOn(Object.getPrototypeOf(client) as Client, "children");
+  const running = await waiting("--json");
+  await eventually(() => children.mock.calls.filter(([read]) => read === reports).length > 1);
+  return running;
+}
+
+function expectOutcome({ status, stdout }: Called, expected: number, state: string, instances: object[]): void {
+  const document = { path, text: expect.any(String), version: 1, mzxid: expect.any(String), state, instances };
+  expect([status, JSON.parse(stdout)]).toMatchObject([expected, document]);
+}
+
+test("config status exits with 3 if no instance reports", async () => {
+  const { status, stdout, stderr } = await config("status", path, "--json");
+  expect([status, JSON.parse(stdout)]).toMatchObject([3, { path, instances: [] }]);
+  expect(stderr).toContain("{ report: true }");
+});
+
+test("config status exits with 0 only if all instances have applied the version, and skips malformed reports", async () => {
+  await using _ = await instance("a");
+  await client.create(`${reports}/malformed`, "{");
+  await client.create(`${reports}/huge`, "x".repeat(500_000));
+  expect(await config("status", path)).toMatchObject({
+    status: 0,
+    stdout: expect.stringMatching(/\na +0 +applied\n$/),
+  });
+  await stuck("b");
+  expect(await config("status", path)).toMatchObject({ status: 1, stdout: expect.stringMatching(/b +0 +behind/) });
+});
+
+test("--wait --json prints the instances as config status does once all have applied the write", async () => {
+  await using watcher = await instance("a");
+  const called = await config("set", path, '{"on":false}', "--wait", "--json");
+  const { instances } = JSON.parse((await config("status", path, "--json")).stdout) as { instances: object[] };
+  expectOutcome(called, 0, "applied", instances);
+  expect([instances, watcher.value, called.stderr]).toMatchObject([[{ id: "a", version: 1 }], { on: false }, ""]);
+});
+
+test("--wait exits with 3 if no instance reports", async () => {
+  expectOutcome(await config("set", path, "{}", "--wait", "--json"), 3, "unreported", []);
+});
+
+test("--wait exits with 7 and names the instance that is behind", async () => {
+  await stuck("slow");
+  const called = await config("set", path, "{}", "--wait=1ms", "--json");
+  expectOutcome(called, 7, "behind", [{ id: "slow", state: "behind" }]);
+  expect(called.stderr).toContain("version 1 is stored, but not yet applied by 1 of 1 (slow)");
+});
+
+test("--wait exits with 4 if another write replaces the version", async () => {
+  await stuck("slow");
+  const running = await polling();
+  await client.set(path, "{}");
+  expectOutcome(await running.result, 4, "replaced", [{ id: "slow" }]);
+});
+
+test("--wait warns of an instance that stops reporting", async () => {
+  await stuck("slow");
+  const running = await polling();
+  await client.delete(`${reports}/stuck`);
+  expect((await running.result).stderr).toContain("stopped reporting during the wait: slow");
+});
+
+test.each([
+  ["Ctrl-C", 130],
+  ["an error", 5],
+])("--wait says that the version is stored after %s", async (end, status) => {
+  await stuck("slow");
+  const running = await polling();
+  if (end === "Ctrl-C") running.interrupt();
+  else await client.setAcl(reports, [{ perms: 2, id: { scheme: "world", id: "anyone" } }]);
+  const called = await running.result;
+  expectOutcome(called, status, "unknown", []);
+  expect(called.stderr).toContain("version 1 is stored");
+});
+
+test.each([
+  ["the same format", ['{"on":"hunter2"}'], "on"],
+  ["another format", ['on = "hunter2"', "--format", "toml"], "(undecodable)"],
+])("--wait advises a rollback that works as printed after a rejected write in %s", async (_name, args, issue) => {
+  await using _ = await instance("a");
+  const elsewhere = { connectString: `${server.connectString}/other` };
+  const { status, stderr } = await call(
+    ["config", "set", path, ...args, "--wait", "--connect", server.connectString],
+    elsewhere,
+  );
+  expect([status, stderr]).toEqual([1, expect.stringContaining(`is stored, but rejected by 1 of 1 (a): ${issue}; `)]);
+  expect(stderr).not.toContain("hunter2");
+  const words = wordsOf(/to undo it: quorate (.*)/.exec(stderr)?.[1] ?? "");
+  expect(await call([...words, "--wait"], elsewhere)).toMatchObject({ status: 0 });
+  expect(Buffer.from((await client.get(path)).data ?? []).toString()).toBe('{"on":true}');
+});
+
+test("config edit --wait reports a rejection", async () => {
+  skipWithout("POSIX commands");
+  await using _ = await instance("a");
+  vi.stubEnv("VISUAL", "printf {} >");
+  expectOutcome(await config("edit", path, "--wait", "--json"), 1, "rejected", [{ id: "a", issues: ["on"] }]);
+});
+
+test("--wait in quorate shell advises a line that the shell accepts", async () => {
+  await using _ = await instance("a");
+  const shell = new Interpreter({ connect: server.connectString }, commandGroups);
+  vi.spyOn(process.stdout, "write").mockReturnValue(true);
+  const stderr = vi.spyOn(process.stderr, "write").mockReturnValue(true);
+  const rejected = await shell.execute(`config set '${path}' {} --wait`);
+  const advice = /to undo it: (.*)/.exec(stderr.mock.calls.join("\n"))?.[1];
+  const undone = await shell.execute(`${advice} --wait`);
+  await shell.close();
+  expect([rejected, undone, (await client.exists(path))?.version]).toEqual([1, 0, 2]);
+});
+
+test("config status and --wait escape the ids and keys of reports", async () => {
+  await using _ = await instance("a\x1b[2J", "key\x1b[2J");
+  const applied = await config("set", path, '{"on":false}', "--wait");
+  const rejected = await config("set", path, "{}", "--wait");
+  const { stdout } = await config("status", path);
+  expect(applied.stderr).toContain("applied by 1 of 1 (a\\x1b[2J)");
+  expect(rejected.stderr).toContain("(a\\x1b[2J): key\\x1b[2J");
+  expect(stdout).toMatch(/a\\x1b\[2J +1 +rejected +key\\x1b\[2J/);
+});
+
+test.each([
+  ["a history", []],
+  ["a history", ["--ephemeral"]],
+  ["no history", []],
+  ["no history", ["--ephemeral"]],
+])("export of a configuration with %s and %j is the same with reports", async (history, options) => {
+  if (history === "no history") await client.delete("/config/.history", { recursive: true });
+  const before = await call(["export", ...options], server);
+  await using _ = await instance("a");
+  await client.create(`${reports}/unreadable`, "", { acl: [{ perms: 2, id: { scheme: "world", id: "anyone" } }] });
+  expect(await call(["export", ...options], server)).toEqual(before);
+  expect(before.stdout.includes(".history")).toBe(history === "a history");
+});

@@ -1,0 +1,152 @@
+import { existsSync } from "node:fs";
+import { readFile, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { ConfigWatcher } from "@quorate/config";
+import type { Client } from "@quorate/core";
+import type { EmbeddedServer } from "@quorate/testing";
+import { afterEach, expect, test, vi } from "vitest";
+import { skipWithout } from "../../../../test/support/platform.ts";
+import { useClient } from "../../../../test/support/use-server.ts";
+import { Call, type Called, call } from "../support/call.ts";
+
+let server: EmbeddedServer;
+let client: Client;
+let directory: string;
+let schema: string;
+
+/** Like valibot and arktype, it quotes the value. */
+const validate = `(value) => typeof value.on === "boolean" ? { value } : { issues: [{ message: "got " + value.on, path: ["on"] }] }`;
+const schemaWith = (check = validate): string => `{ "~standard": { version: 1, vendor: "test", validate: ${check} } }`;
+const [good, bad] = ['{"on":true}', '{"on":"hunter2"}'];
+
+async function file(name: string, text: string): Promise<string> {
+  await writeFile(join(directory, name), text);
+  return join(directory, name);
+}
+
+useClient(
+  async (scene) => {
+    ({ server, client, directory } = scene);
+    schema = await file("schema.mjs", `export default ${schemaWith()}`);
+    vi.stubEnv("TMPDIR", directory);
+  },
+  { scope: "test" },
+);
+
+afterEach(() => {
+  vi.useRealTimers();
+  vi.unstubAllEnvs();
+});
+
+const config = (...args: string[]): Promise<Called> => call(["config", ...args], server);
+const stored = async (): Promise<string> => Buffer.from((await client.get("/app")).data ?? []).toString();
+
+function expectRejected({ status, stdout, stderr }: Called, message = "is invalid: on: "): void {
+  expect({ status, stdout, stderr }).toEqual({ status: 2, stdout: "", stderr: expect.stringContaining(message) });
+  expect(stderr).not.toContain("hunter2");
+}
+
+test("config set --schema writes only a valid value, and names the keys of an invalid one", async () => {
+  expect(await config("set", "/app", good, "--schema", schema)).toMatchObject({ status: 0 });
+  expectRejected(await config("set", "/app", bad, "--schema", schema));
+  expect(await stored()).toBe(good);
+});
+
+test.each([
+  ["json", "is empty"],
+  ["text", "the text is"],
+])("config set --schema rejects an empty text as %s", async (format, message) => {
+  expectRejected(await config("set", "/app", "", "--format", format, "--schema", schema), message);
+  expect(await client.exists("/app")).toBeUndefined();
+});
+
+test("config edit --schema keeps the edited file if it is invalid", async () => {
+  skipWithout("POSIX commands");
+  await client.create("/app", good);
+  vi.stubEnv("VISUAL", `cp ${await file("bad.json", bad)}`);
+  const called = await config("edit", "/app", "--schema", schema);
+  expectRejected(called);
+  expect(await readFile(/saved in (\S+)/.exec(called.stderr)?.[1] ?? "", "utf8")).toBe(bad);
+  expect(await stored()).toBe(good);
+});
+
+test.each([
+  [bad, "the unchanged text is invalid: on: "],
+  ["", "the unchanged text is empty"],
+])("config edit --schema validates the unchanged text '%s'", async (text, message) => {
+  skipWithout("POSIX commands");
+  await client.create("/app", text);
+  vi.stubEnv("VISUAL", "true");
+  expectRejected(await config("edit", "/app", "--schema", schema), message);
+});
+
+test("config edit does not open the editor if the schema is missing", async () => {
+  skipWithout("POSIX commands");
+  await client.create("/app", good);
+  vi.stubEnv("VISUAL", `touch ${join(directory, "opened")}`);
+  expectRejected(await config("edit", "/app", "--schema", "none.mjs"), "the schema none.mjs does not exist");
+  expect(existsSync(join(directory, "opened"))).toBe(false);
+});
+
+test("config rollback --schema restores only a version that it has validated", async () => {
+  await using writer = await ConfigWatcher.open(client, "/app", {
+    codec: "bytes",
+    default: new Uint8Array(),
+    history: { keep: 10 },
+  });
+  for (const text of [bad, '{"on":true,"a":"\xff"}', good, '{"on":false}'])
+    await writer.set(Buffer.from(text, "latin1"));
+  const rollback = (version: string): Promise<Called> => config("rollback", "/app", version, "--schema", schema);
+  expectRejected(await rollback("0"));
+  expectRejected(await rollback("1"), "version 1 is empty or is not UTF-8 text");
+  expect(await rollback("9")).toMatchObject({ status: 3, stderr: expect.stringContaining("not in the history") });
+  expect(await client.exists("/app")).toMatchObject({ version: 3 });
+  expect(await rollback("2")).toMatchObject({ status: 0 });
+  expect(await stored()).toBe(good);
+});
+
+test("config set --dry-run validates in the given format, without a server", async () => {
+  await server.close();
+  const dryRun = (...args: string[]): Promise<Called> => config("set", "/app", ...args, "--dry-run");
+  expect((await dryRun(good)).stdout).toBe("the text has valid syntax; nothing was written\n");
+  const { stdout } = await dryRun("on = true", "--format", "toml", "--schema", schema, "--json");
+  expect(JSON.parse(stdout)).toEqual({ path: "/app", valid: true });
+  expectRejected(await dryRun("on = true", "--schema", schema), "is not valid json");
+  expectRejected(await dryRun("--file", await file("a.yaml", "on: hunter2"), "--schema", schema));
+});
+
+test.each(["--wait", "--version=1", "--keep=1", "--author=me"])("config set --dry-run rejects %s", async (option) => {
+  expectRejected(await config("set", "/app", good, "--dry-run", option), "cannot be used with");
+});
+
+test.each([
+  ["throws", "throw new Error('no DB_URL')", "other.mjs: no DB_URL"],
+  ["rejects", "await Promise.reject(new Error('no DB_URL'))", "other.mjs: no DB_URL"],
+  ["has no default export", `export const schema = ${schemaWith()}`, "must be a Standard Schema"],
+  ["exports null", "export default null", "must be a Standard Schema"],
+  [
+    "throws in validate()",
+    `export default ${schemaWith("(value) => { throw new Error(value.on) }")}`,
+    "threw an error",
+  ],
+  ["validates asynchronously", `export default ${schemaWith(`async ${validate}`)}`, "is invalid: on: "],
+])("config set writes nothing and gives the reason if the schema %s", async (_name, code, message) => {
+  expectRejected(await config("set", "/app", bad, "--schema", await file("other.mjs", code)), message);
+  expect(await client.exists("/app")).toBeUndefined();
+});
+
+test.each(["timeout", "Ctrl-C"])("%s ends the wait for a schema that never finishes loading", async (end) => {
+  const never = await file("never.mjs", "onSchemaStart(); await new Promise(() => {})");
+  const started = new Promise((resolve) => vi.stubGlobal("onSchemaStart", resolve));
+  // Sockets would keep the timers real.
+  await client.close();
+  await server.close();
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+  const running = new Call(["config", "set", "/app", good, "--dry-run", "--schema", never], server);
+  await started;
+  vi.unstubAllGlobals();
+  if (end === "Ctrl-C") running.interrupt();
+  else await vi.advanceTimersByTimeAsync(30_000);
+  const expected = end === "Ctrl-C" ? { status: 130 } : { status: 2, stderr: expect.stringContaining("within 30s") };
+  expect(await running.result).toMatchObject(expected);
+});
