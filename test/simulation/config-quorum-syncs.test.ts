@@ -62,6 +62,6 @@ test("set() with a history is not applied if the response to its sync is lost", 
     const config = await open(client, 5);
     const setting = config.set({ on: true, count: 1 });
     await world.run(0);
-    for (const member of ensemble.members) member.kill();
+    for (const id of [1, 2, 3]) ensemble.kill(id);
     await expect(setting).rejects.toMatchObject({ code: "CONNECTION_LOSS", outcome: "not-applied" });
   }));

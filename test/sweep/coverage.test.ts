@@ -11,11 +11,12 @@ const otherPackages = ["core", "inspector", "kerberos", "native", "nestjs", "ote
 const exempt = {
   sendsNoRequest: [
     /^(decode\w+|contenderOf|runAsOwner|codecNamed|entryWithEnabled|jobIdOf|parseItemName|firstPendingRun|nextRuns|runCoordinator)$/,
-    /^(leastLoaded|random|roundRobin|sticky|weighted|resolve|dubboWeight)$/,
+    /^(leastLoaded|random|roundRobin|sticky|weighted|resolve|dubboWeight|reportedInstance)$/,
     /\.(on|off|states|assertHeld|transaction)$/,
     /^(Schedule\.next|Service\.(pick|report|run|resolve))$/,
   ],
   isNotPublic: [
+    /^instanceReader$/,
     /^(Mutex|MultiLock|Semaphore)\.(take|tryTake)$/,
     /^((Dubbo)?Registration\.open|LeasedItem\.(deliver|deadLetterInvalid|failedCall|leaseOf|timeOut))$/,
   ],

@@ -11,6 +11,7 @@ export { type VersionReference } from "./history/store.ts";
 export type { ConfigEvents, InvalidConfig } from "./live/events.ts";
 export type { ConfigSource } from "./live/state.ts";
 export type { HistorySettings, WatcherOptions, WithoutSchema, WithSchema } from "./options.ts";
+export { type ConfigInstance, instanceReader, reportedInstance } from "./rollout/reports.ts";
 export type { TreeChange } from "./tree/changes.ts";
 export { type TreeValue } from "./tree/layers.ts";
 export type { SpringCloudSettings } from "./tree/spring-contexts.ts";

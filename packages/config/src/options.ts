@@ -4,9 +4,11 @@ import {
   checkInteger,
   checkOptions,
   checkSnapshotOptions,
+  defaultParticipantId,
   defineCallOptions,
   defineOptions,
   historyPathOf,
+  invalidArgument,
   type OptionNames,
   validatePath,
 } from "@quorate/core/internal";
@@ -14,6 +16,7 @@ import { type CallOptions } from "@quorate/core/recipe";
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { type CodecName } from "./codecs.ts";
 import { maxKept } from "./history/records.ts";
+import { reportLimits } from "./rollout/reports.ts";
 
 /**
  * The options that `ConfigWatcher.open()` and `ConfigTree.open()` share. `signal` and `timeoutMs` apply only to the
@@ -69,6 +72,11 @@ export interface WatcherOptions<Codecs extends CodecName | Codec = CodecName | C
    * uses the same ACL as the znode.
    */
   readonly acl?: readonly Acl[] | undefined;
+  /**
+   * Reports to `instances()` and the command which version this watcher uses, and whether it has rejected the stored
+   * one. A failure to report is only logged. `id` has at most 100 characters; default `<hostname>:<pid>`. Default false.
+   */
+  readonly report?: boolean | { readonly id?: string | undefined } | undefined;
 }
 
 /** Options with a schema, whose output is the value. */
@@ -94,6 +102,7 @@ export const watcherOptions: OptionNames<WatcherOptions & ValueOptions> = define
   history: true,
   author: true,
   acl: true,
+  report: true,
 });
 
 export const treeOptions: OptionNames<
@@ -124,6 +133,20 @@ export function checkedHistory(path: string, history: WatcherOptions["history"])
   if (settings.path !== undefined) validatePath(settings.path, "open");
   else if (path === "/") throw new InvalidArgumentError("history.path is required when the znode is /", context);
   return settings;
+}
+
+const reportNames: OptionNames<{ readonly id?: string }> = defineOptions({ id: true });
+
+/** Returns undefined if the watcher does not report. @throws InvalidArgumentError */
+export function checkedReportId(path: string, report: WatcherOptions["report"] = false): string | undefined {
+  if (report === false) return undefined;
+  const context = { op: "open", path };
+  if (path === "/") throw new InvalidArgumentError('option "report" cannot be used with the path /', context);
+  const settings = report === true ? {} : report;
+  checkOptions(settings, reportNames, { op: "open: report", path });
+  const { id = defaultParticipantId().slice(-reportLimits.length) } = settings;
+  if (typeof id === "string" && id !== "" && id.length <= reportLimits.length) return id;
+  throw invalidArgument("report.id", `a string of 1 to ${reportLimits.length} characters`, id, context);
 }
 
 export function headOf(path: string, { path: head = historyPathOf(path) }: HistorySettings): string {

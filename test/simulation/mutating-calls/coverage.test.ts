@@ -9,7 +9,7 @@ const exempt = {
   onlyReads: [
     methods("Client", "get exists children getAcl sync watch cache ephemerals countDescendants ensembleConfig whoAmI"),
     methods("ConfigTree", "open watch close"),
-    methods("ConfigWatcher", "open watch history close"),
+    methods("ConfigWatcher", "open watch history instances close"),
     methods("LeaderLatch", "leader participants observe"),
     methods("Group", "members watch"),
     methods("Mutex", "holder queue"),
@@ -25,6 +25,7 @@ const exempt = {
     methods("CountDownLatch", "count wait"),
     methods("Queue", "size stats progress list"),
     methods("SharedValue", "get watch"),
+    ["instanceReader"],
     ["AtomicCounter.get", "FailedItems.list", "readOwnership", "readSchedule", "watchAlive", "watchOwnership"],
   ],
   sendsNoRequest: [
@@ -36,7 +37,7 @@ const exempt = {
     ["EphemeralNode.states", "Registration.states", "Schedule.next", "runAsOwner", "runCoordinator"],
     ["decodeConsumerId", "decodeInstance", "decodeMember", "decodePlan", "decodeProclamation", "decodeSchedule"],
     ["codecNamed", "contenderOf", "entryWithEnabled", "firstPendingRun", "jobIdOf", "nextRuns", "parseItemName"],
-    ["dubboWeight", "leastLoaded", "random", "resolve", "roundRobin", "sticky", "weighted"],
+    ["dubboWeight", "leastLoaded", "random", "resolve", "reportedInstance", "roundRobin", "sticky", "weighted"],
   ],
   managesTheSessionOrEnsemble: [methods("Client", "states whenConnected addAuth setServers reconfig drain close")],
   isNotPublic: [

@@ -1,4 +1,4 @@
-import { ConfigTree, ConfigWatcher, restoreConfigVersion } from "@quorate/config";
+import { type ConfigInstance, ConfigTree, ConfigWatcher, instanceReader, restoreConfigVersion } from "@quorate/config";
 import { expect } from "vitest";
 import type { Scenario } from "../support/scenario.ts";
 import { textAt } from "../support/steps.ts";
@@ -48,6 +48,29 @@ export const configScenarios: readonly Scenario[] = [
         );
         await writes((call) => config.rollback(first, call), stores(`${round}`));
         expect(await writes((call) => restoreConfigVersion(client, path, call))).toBe(true);
+      },
+  },
+  {
+    name: "ConfigWatcher that reports",
+    start:
+      ({ client, other, opens, reads, until }) =>
+      async (round) => {
+        const path = `/reported-${round}`;
+        await other.create(path, "1");
+        const config = await opens((call) => ConfigWatcher.open(client, path, { report: { id: "a" }, ...call }));
+        // The report of an abandoned session is listed too, until that session expires.
+        const shows = (instances: readonly ConfigInstance[], wanted: number): boolean =>
+          config.unreadable.length > 0 ||
+          instances.some(
+            ({ state, version, source }) => source === "unknown" || (state === "applied" && version === wanted),
+          );
+        await until(async () => shows((await instanceReader(other, path)({})).instances, 0));
+        await other.set(path, "2");
+        await until(async () => shows((await instanceReader(other, path)({})).instances, 1));
+        await reads(
+          (call) => config.instances(call),
+          (instances) => expect(instances.filter(({ id, source }) => id !== "a" && source !== "unknown")).toEqual([]),
+        );
       },
   },
   {

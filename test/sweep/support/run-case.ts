@@ -271,6 +271,9 @@ class Run implements Program {
 
   #checkAcl(operation: { readonly op: string }, acl: readonly Acl[]): void {
     if ("operations" in operation) for (const part of operation.operations as Operation[]) this.#checkAcl(part, acl);
+    // A watcher's reports copy the ACL of their nearest ancestor.
+    const { path = "" } = operation as { readonly path?: string };
+    if (path === "/.history" || path.includes("@instances")) return;
     if ("acl" in operation && !isDeepStrictEqual(operation.acl, acl)) {
       this.violations.push(`${describeOperation(operation)} does not have the recipe's ACL`);
     }

@@ -11,7 +11,7 @@ export const ignorableOptions: ReadonlySet<string> = words(`
   maxRequestBytes driver logger random closeOnExit
   parents recursive data maxDepth watchAt unreadable bufferSize joining leaving members check intervalMs
   owner onRevoke permits graceMs priority delayMs limit
-  codec schema default snapshotFile snapshotAfterMs history author path allowChanges after
+  codec schema default snapshotFile snapshotAfterMs history report author path allowChanges after
   name address port sslPort payload uriSpec enabled serviceType registrationTimeUTC springCloud strategy filter ejection atLeast keepLastMs warmUpMs
   suffix names keyOf isFailure attempts dispatcher
   nodes observers provider tickTimeMs initLimit syncLimit image zookeeperHome config systemProperties files labels startTimeoutMs

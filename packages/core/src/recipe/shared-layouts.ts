@@ -11,6 +11,17 @@ export function historyPathOf(path: string): string {
   return joinPath(joinPath(parentPath(path), historyName), nodeName(path));
 }
 
+/** The watchers of `/config/app` report in `/config/.history/app@instances`. All releases' trees skip `.history`. */
+export function reportsPathOf(path: string): string {
+  return `${historyPathOf(path)}@instances`;
+}
+
+/** The inverse of `reportsPathOf()`; undefined for any other path. */
+export function configOfReports(directory: string): string | undefined {
+  const [, parent, name] = /^(.*)\/\.history(\/[^/]+)@instances$/.exec(directory) ?? [];
+  return name && `${parent}${name}`;
+}
+
 /** After a revocation request, a lock's own znode has this prefix, then the holder's czxid and data. */
 export const revokedHolderPrefix = "__REVOKED__ ";
 

@@ -1,0 +1,95 @@
+import { type Client, InvalidArgumentError, type Session, systemRandom } from "@quorate/core";
+import { joinPath, onAbort, parentPath, pause, reportsPathOf, timers } from "@quorate/core/internal";
+import { deleteOwnNode, ignoreNoNode, isConflict, retryInSession } from "@quorate/core/recipe";
+import { hasHiddenDigests } from "../history/store.ts";
+import type { LiveConfig } from "../live/live-config.ts";
+import type { NodeOrigin } from "../watcher/node-state.ts";
+import { type Report, reportLimits } from "./reports.ts";
+
+type Live = LiveConfig<unknown, NodeOrigin>;
+
+/** The pause after a write, which merges a burst of changes. */
+const minIntervalMs = 1_000;
+/** How often a report that could not be written, or that was deleted, is written again. */
+const checkIntervalMs = 30_000;
+
+/**
+ * Keeps a watcher's report in an ephemeral znode until the watcher or the client is closed. Never rejects.
+ *
+ * `keepAlive()` does not fit: it immediately recreates a deleted znode and its ancestors, so a recursive delete fails.
+ */
+export async function keepReport(client: Client, path: string, id: string, live: Live): Promise<void> {
+  const { closed, results } = live;
+  const directory = reportsPathOf(path);
+  const wake = (): void => results.notify();
+  onAbort(closed, wake);
+  let hasWarned = false;
+  while (!closed.aborted) {
+    const session = await client.whenConnected({ signal: closed }).catch(() => undefined);
+    if (session === undefined) return;
+    const removeListener = onAbort(session.signal, wake);
+    const isOver = (): boolean => closed.aborted || session.signal.aborted;
+    // The znode of the previous session may still exist.
+    const node = joinPath(directory, systemRandom.uuid());
+    let written: string | undefined;
+    const write = async (): Promise<void> => {
+      const data = JSON.stringify(reportOf(id, live));
+      const stat = await (data === written ? session.exists(node) : ignoreNoNode(session.set(node, data)));
+      if (stat === undefined) await create(session, node, data);
+      written = data;
+      hasWarned = false;
+    };
+    while (!isOver()) {
+      await retryInSession(session, write, closed).catch((error: unknown) => {
+        // The response to a create may have been lost, so the znode must be deleted.
+        if (isOver()) written ??= "";
+        else if (!hasWarned) client.logger.warn(`config ${path}: failed to report to ${directory}`, { error });
+        hasWarned ||= !isOver();
+      });
+      await pause(minIntervalMs, closed, session.signal);
+      const timer = timers.setTimeout(wake, checkIntervalMs);
+      if (!isOver()) await results.wait();
+      timers.clearTimeout(timer);
+      // A recursive delete may be about to delete the znode's parent.
+      if (live.isMissing) await pause(minIntervalMs, closed, session.signal);
+    }
+    removeListener();
+    if (written !== undefined) await deleteOwnNode(session, node).catch(() => {});
+  }
+}
+
+/**
+ * Creates nothing above `.history`. New znodes get the ACL of their nearest ancestor, because the client's own ACL on
+ * `.history` could keep other clients from writing any history there.
+ */
+async function create(session: Session, node: string, data: string): Promise<void> {
+  const history = parentPath(parentPath(node));
+  const missing: string[] = [];
+  for (const ancestor of [parentPath(node), history, parentPath(history)]) {
+    const stored = (await ignoreNoNode(session.getAcl(ancestor)))?.acl;
+    if (stored === undefined) {
+      missing.unshift(ancestor);
+      continue;
+    }
+    const acl = hasHiddenDigests(stored) ? undefined : stored;
+    if (acl === undefined && missing.includes(history))
+      throw new InvalidArgumentError(`cannot copy the ACL of ${ancestor}; create ${parentPath(node)} first`);
+    if (missing.length === 0 || !session.capabilities.has("transactions") || !session.capabilities.has("containers"))
+      return void (await session.create(node, data, { mode: "ephemeral", parents: "container", acl }));
+    // The servers never delete a container that has had no child, so the client must not close between these creates.
+    const transaction = session.transaction();
+    for (const directory of missing) transaction.create(directory, null, { mode: "container", acl });
+    const committing = transaction.create(node, data, { mode: "ephemeral", acl }).commit();
+    return void (await committing.catch((error) =>
+      isConflict(error) ? create(session, node, data) : Promise.reject(error),
+    ));
+  }
+}
+
+/** Omits the issues' messages: they can quote a value, and more clients may be able to read a report than the value. */
+function reportOf(id: string, { version: { version, mzxid, source }, invalid, isMissing, seen }: Live): Report {
+  const keys = (invalid?.issues ?? []).map(({ path }) => path.map(String).join(".").slice(0, reportLimits.length));
+  const reason = invalid?.reason ?? (isMissing && source !== "default" ? ("missing" as const) : undefined);
+  const rejected = reason && { reason, keys: [...new Set(keys)].filter(Boolean).slice(0, reportLimits.keys) };
+  return { format: 1, id, version, mzxid: String(mzxid), source, seen: seen?.toString(), rejected };
+}
