@@ -231,12 +231,25 @@ export interface ShardsItem {
 export interface ConfigItem {
   readonly kind: "config";
   readonly path: string;
-  /** The version of the znode. */
+  /** The version of the znode; -1 if it is unreadable, or if it is missing and has `instances`. */
   readonly version: number;
   readonly changedMs: number;
   readonly bytes: number;
   /** The number of earlier versions that can be shown. */
   readonly earlier: number;
+  /** The first 500 watchers with the option `report`: rejected, then behind, then applied. */
+  readonly instances: readonly ConfigInstanceView[];
+  /** The number of all instances in each state. */
+  readonly counts: Readonly<Record<ConfigInstanceView["state"], number>>;
+}
+
+export interface ConfigInstanceView {
+  readonly id: string;
+  readonly state: "rejected" | "behind" | "applied";
+  /** The version in use; -1 for the default. Missing if the report is unreadable. */
+  readonly version?: number;
+  /** The key paths that it has rejected, or the reason if there are none. */
+  readonly issues: readonly string[];
 }
 
 export interface ServerItem {
@@ -291,6 +304,7 @@ export interface Problem {
     | "shards-unowned"
     | "election-no-candidates"
     | "service-no-instances"
+    | "config-rejected"
     | "server-unreachable"
     | "server-no-quorum";
   readonly kind: ItemKind;

@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { CacheChange, CachedNode } from "@quorate/core";
 import { parentPath } from "@quorate/core/internal";
 import type { Item, ItemKind } from "../view.ts";
+import { configLayout } from "./layouts/config.ts";
 import { layouts } from "./layouts/index.ts";
 import type { Layout, LayoutResult, ZnodeTree } from "./layouts/layout.ts";
 
@@ -19,6 +20,8 @@ export interface ItemChange {
 
 /** ZooKeeper's own znodes do not belong to any recipe. */
 const ownTree = /^\/zookeeper(?:\/|$)/;
+/** The watchers' reports and their directories belong only to a configuration, whatever their names and data. */
+const reportsTree = /\/\.history(?:$|\/[^/]+@instances(?:\/|$))/;
 /** Znodes with longer paths are ignored, because an item repeats the path of each of its znodes. */
 const maxPathLength = 1_000;
 const maxRefreshMs = 50;
@@ -63,7 +66,7 @@ export class Items {
   found(znode: CachedNode): void {
     const { path } = znode;
     if (path.length > maxPathLength || ownTree.test(path)) return;
-    for (const layout of layouts) {
+    for (const layout of reportsTree.test(path) ? [configLayout] : layouts) {
       for (const home of layout.itemPathsOf(znode)) this.#markChanged({ layout, path: home });
       if (this.#items.has(keyOf(layout.kind, path))) this.#markChanged({ layout, path });
     }

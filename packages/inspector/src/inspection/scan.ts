@@ -1,5 +1,5 @@
 import { type CachedNode, type Client, NoAuthError, NoNodeError } from "@quorate/core";
-import { isWithin, joinPath, nodeName, parentPath, unknownStat } from "@quorate/core/internal";
+import { isWithin, joinPath, nodeName, parentPath, reportsPathOf, unknownStat } from "@quorate/core/internal";
 import type { Item } from "../view.ts";
 import { cachedData } from "./cached-data.ts";
 import { Items } from "./items.ts";
@@ -10,6 +10,8 @@ export interface ScanOptions {
   readonly maxNodes?: number | undefined;
   /** Descendants of the path that are not read, with their subtrees. */
   readonly exclude?: readonly string[] | undefined;
+  /** Also reads the reports of the watchers of the path itself. */
+  readonly withReports?: boolean | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -57,6 +59,9 @@ export async function scanItems(client: Client, path: string, options: ScanOptio
     }
   };
   await read(path);
+  // The reports on a configuration are outside its subtree.
+  const reports = options.withReports === true && path !== "/" ? reportsPathOf(path) : undefined;
+  if (reports !== undefined && ![...excluded].some((part) => isWithin(reports, part))) await read(reports);
   while (listings.length > 0 && tree.size < maxNodes) {
     const batch: string[] = [];
     const count = Math.min(batchSize, maxNodes - tree.size);

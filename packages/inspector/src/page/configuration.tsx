@@ -1,19 +1,20 @@
 import { useSignal } from "@preact/signals";
 import type { JSX } from "preact";
-import type { ConfigItem, ConfigVersion } from "../view.ts";
+import type { ConfigInstanceView, ConfigItem, ConfigVersion } from "../view.ts";
 import { ActionButton, ChangeButton } from "./changes.tsx";
 import { ConfigEditor } from "./config-editor.tsx";
 import { DiffLines } from "./diff-lines.tsx";
+import { escapeLine } from "./escape.ts";
 import { counted } from "./format.ts";
 import { prettyPrint } from "./json-text.ts";
 import { linesBetween } from "./line-diff.ts";
 import { useLoaded } from "./loaded.ts";
-import { Name, PathLink, Time } from "./parts.tsx";
+import { Fold, Name, PathLink, Time } from "./parts.tsx";
 import { linkTo, route } from "./route.ts";
 import { server } from "./server.ts";
-import { allowChanges, listOf } from "./state.ts";
+import { allowChanges, listOf, root } from "./state.ts";
 
-/** Lists all configurations, and the versions of the selected one. */
+/** Lists all configurations, and the instances and versions of the selected one. */
 export function Configuration(): JSX.Element {
   const all = listOf("config").value;
   const { path = all[0]?.path } = route.value;
@@ -62,6 +63,7 @@ function History({ config }: { readonly config: ConfigItem }): JSX.Element {
           </ActionButton>
         )}
       </h2>
+      <Instances config={config} />
       {failure.value !== undefined && <p class="trouble">{failure.value}</p>}
       {isEdited.value && newest !== undefined ? (
         <ConfigEditor path={path} newest={newest} close={() => (isEdited.value = false)} />
@@ -108,6 +110,31 @@ function History({ config }: { readonly config: ConfigItem }): JSX.Element {
         </>
       )}
     </section>
+  );
+}
+
+function Instances({ config: { path, instances, counts } }: { readonly config: ConfigItem }): JSX.Element | null {
+  if (path === root.value) return <p class="muted">Inspect the parent of this znode to see its instances.</p>;
+  if (instances.length === 0) return null;
+  const { rejected, behind, applied } = counts;
+  const total = rejected + behind + applied;
+  return (
+    <section class="config-instances" aria-label="Instances">
+      <p class="muted">{`${counted(total, "instance")}: ${rejected} rejected, ${behind} behind, ${applied} applied`}</p>
+      <Fold all={instances} row={instanceRow} first={5} unlisted={total - instances.length} />
+    </section>
+  );
+}
+
+function instanceRow({ id, state, version, issues }: ConfigInstanceView, index: number): JSX.Element {
+  const inUse = version === -1 ? "uses the default" : `uses version ${version}`;
+  return (
+    <li key={index}>
+      <Name of={id} />
+      <span class={state === "applied" ? undefined : "trouble"}>{state}</span>
+      <span class="muted">{version === undefined ? "no read permission" : inUse}</span>
+      <bdi class="path">{escapeLine(issues.join(", "))}</bdi>
+    </li>
   );
 }
 

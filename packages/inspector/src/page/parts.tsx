@@ -99,7 +99,7 @@ const moreShown = 200;
 
 interface FoldProps<One> {
   readonly all: readonly One[];
-  readonly row: (one: One) => JSX.Element;
+  readonly row: (one: One, index: number) => JSX.Element;
   readonly first?: number;
   /** The CSS class of the list. */
   readonly as?: "rows" | "instances" | "holders" | "failures" | "problem-rows";

@@ -56,7 +56,7 @@ export async function checkTree(client: Client, path: string, options: CheckOpti
   const { confirmMs = 2_000, pollForMs = 0, exclude = [], ignore = [], signal } = options;
   const thresholds = thresholdsOf(options, { op: "check", path });
   const startedAt = timers.performance.now();
-  const scan = await scanItems(client, path, options);
+  const scan = await scanItems(client, path, { ...options, withReports: true });
   const serverMs = await readServerClock(client, path, scan, signal);
   const [readMs, readAt] = [serverMs ?? localMs(scan), timers.performance.now()];
   const now = (): number => Math.floor(readMs + elapsedSince(readAt));

@@ -1,6 +1,7 @@
 import { joinPath } from "@quorate/core/internal";
 import type { Item, Problem, ServerItem } from "../../view.ts";
 import type { Condition, DiagnosisContext } from "./condition.ts";
+import { rejectedConfig } from "./config.ts";
 import { lockConditions } from "./lock.ts";
 import { failedItems, stalledQueue } from "./queue.ts";
 import { failedRun, lateSchedule } from "./schedule.ts";
@@ -17,6 +18,7 @@ export function conditionsOf(item: Item, context: DiagnosisContext): readonly Co
   const ifReadable = (conditions: readonly Condition[]): readonly Condition[] =>
     conditions.length > 0 && isReadable() ? conditions : [];
   if (item.kind === "lock") return lockConditions(item, context);
+  if (item.kind === "config") return rejectedConfig(item);
   if (item.kind === "queue") return [...ifReadable(stalledQueue(item, context)), ...failedItems(item)];
   if (item.kind === "schedule") return [...ifReadable(lateSchedule(item, context)), ...failedRun(item)];
   if (item.kind === "shards") return ifReadable(unownedShards(item, context));

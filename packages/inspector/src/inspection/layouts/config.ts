@@ -1,11 +1,24 @@
+import { reportedInstance } from "@quorate/config";
 import type { CachedNode } from "@quorate/core";
-import { historyName, historyPathOf, isRevokedHolder, joinPath, nodeName, parentPath } from "@quorate/core/internal";
-import type { ConfigItem } from "../../view.ts";
+import {
+  configOfReports,
+  historyName,
+  historyPathOf,
+  isRevokedHolder,
+  joinPath,
+  nodeName,
+  parentPath,
+  reportsPathOf,
+  unknownStat,
+} from "@quorate/core/internal";
+import type { ConfigInstanceView, ConfigItem } from "../../view.ts";
 import type { Layout, ZnodeTree } from "./layout.ts";
+import { memoize } from "./memoize.ts";
+import { listParticipants, truncate } from "./participant.ts";
 
 /**
- * Configurations: znodes with a `ConfigWatcher` history, and znodes with data at or below a znode named `config`, where
- * Spring Cloud Zookeeper stores its properties. Other configurations cannot be recognized.
+ * Configurations: znodes with a `ConfigWatcher` history or reports, and znodes with data at or below a znode named
+ * `config`, where Spring Cloud Zookeeper stores its properties. Other configurations cannot be recognized.
  */
 export const configLayout: Layout<ConfigItem> = {
   kind: "config",
@@ -13,6 +26,8 @@ export const configLayout: Layout<ConfigItem> = {
   itemPathsOf(znode) {
     const { path } = znode;
     const directory = parentPath(path);
+    const reported = configOfReports(directory);
+    if (reported !== undefined) return [reported];
     if (nodeName(directory) === historyName) return [joinPath(parentPath(directory), nodeName(path))];
     const above = parentPath(directory);
     if (nodeName(above) === historyName) return [joinPath(parentPath(above), nodeName(directory))];
@@ -20,11 +35,14 @@ export const configLayout: Layout<ConfigItem> = {
   },
 
   itemAt(path, tree) {
-    const znode = tree.get(path);
+    const znode = tree.get(path) ?? missing;
     const headPath = historyPathOf(path);
     const head = tree.get(headPath);
-    if (znode === undefined || (head === undefined && (!isBelowConfig(znode) || isKafkas(path, tree))))
-      return undefined;
+    const instances = instancesOf(path, znode, tree);
+    const isStored = znode !== missing && (head !== undefined || (isBelowConfig(znode) && !isKafkas(path, tree)));
+    if (!isStored && instances.length === 0) return undefined;
+    const inState = (state: string): ConfigInstanceView[] => instances.filter((one) => one.state === state);
+    const [rejected, behind, applied] = [inState("rejected"), inState("behind"), inState("applied")];
     const kept = tree.children(headPath).length;
     // One transaction writes both, unless the last writer kept no history.
     const isNewestKept = head?.stat.mzxid === znode.stat.mzxid;
@@ -37,10 +55,34 @@ export const configLayout: Layout<ConfigItem> = {
         changedMs: Number(mtime),
         bytes: dataLength,
         earlier: isNewestKept ? kept - 1 : kept,
+        instances: listParticipants([...rejected, ...behind, ...applied], (one) => one),
+        counts: { rejected: rejected.length, behind: behind.length, applied: applied.length },
       },
     };
   },
 };
+
+const missing: CachedNode = { path: "", data: null, stat: { ...unknownStat, mzxid: 0n } };
+
+/** Sorted by id. Empty if the stored version is unknown: the znode is unreadable, or outside the tree. */
+function instancesOf(path: string, znode: CachedNode, tree: ZnodeTree): ConfigInstanceView[] {
+  if (znode.unreadable === true || (znode === missing && tree.get(parentPath(path)) === undefined)) return [];
+  const directory = reportsPathOf(path);
+  const reports = tree.children(directory).flatMap((name) => tree.get(joinPath(directory, name)) ?? []);
+  return reports.flatMap(parserFor(znode)).sort((a, b) => (a.id < b.id ? -1 : Number(a.id > b.id)));
+}
+
+/** Parses each report once for each version of the configuration. */
+const parserFor = memoize(({ stat }) =>
+  memoize(({ path, data, unreadable }): ConfigInstanceView[] => {
+    const instance = reportedInstance(truncate(nodeName(path)), unreadable === true ? "unreadable" : data, stat.mzxid);
+    if (instance === undefined) return [];
+    const { id, state, version, reason, issues } = instance;
+    return [
+      { id, state, ...(unreadable !== true && { version }), issues: reason && issues.length === 0 ? [reason] : issues },
+    ];
+  }),
+);
 
 function isBelowConfig({ path, data, stat }: CachedNode): boolean {
   if (isRevokedHolder(data)) return false;

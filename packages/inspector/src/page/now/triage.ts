@@ -8,6 +8,7 @@ const titles: Readonly<Record<Problem["code"], string>> = {
   "service-no-instances": "Services without instances",
   "election-no-candidates": "Elections without a leader",
   "shards-unowned": "Unassigned shards",
+  "config-rejected": "Rejected configurations",
   "queue-stalled": "Queues without progress",
   "lock-blocked": "Blocked locks",
   "schedule-no-processes": "Schedules without a process",

@@ -1,0 +1,74 @@
+import { ConfigWatcher } from "@quorate/config";
+import type { Client } from "@quorate/core";
+import { describe, expect, inject, test } from "vitest";
+import { z } from "zod";
+import { eventually } from "../support/eventually.ts";
+import { hasChromium, type InspectorPage, openInspector, useInspector } from "./support/page.ts";
+
+describe.skipIf(!hasChromium)("the instances of a configuration in Chromium", () => {
+  let client: Client;
+  let parent: string;
+  let path: string;
+  let ui: InspectorPage;
+
+  useInspector(async (scene) => {
+    ({ client, path: parent } = scene);
+    path = `${parent}/flags`;
+    await client.create(path, '{"beta":true}', { parents: true });
+    await client.sync(path, { quorum: true });
+    ui = await scene.open(["--allow-changes", "--path", parent], { colorScheme: "light" });
+  });
+
+  async function expectRows(rows: readonly (readonly string[])[]): Promise<void> {
+    const cells = ui.page.getByRole("region", { name: "Instances" }).locator("li > *");
+    await eventually(async () => expect(await cells.allTextContents()).toEqual(rows.flat()));
+  }
+
+  test("shows a rejection first and as text, until the rollback", async () => {
+    const schema = z.record(z.string(), z.boolean());
+    await using lenient = await ConfigWatcher.open(client, path, { history: 5, report: { id: "billing-1" } });
+    await using _strict = await ConfigWatcher.open(client, path, { schema, report: { id: "orders-<b>1</b>\u202e" } });
+    const stuck = JSON.stringify({ format: 1, id: "mail-1", version: -1, mzxid: "0", source: "default" });
+    const stuckPath = `${parent}/.history/flags@instances/stuck`;
+    await client.create(stuckPath, stuck, { mode: "ephemeral", parents: true });
+    const behind = ["mail-1", "behind", "uses the default", ""];
+    const id = "orders-<b>1</b>\\u202e";
+    await ui.open("Configuration");
+    await expectRows([behind, ["billing-1", "applied", "uses version 0", ""], [id, "applied", "uses version 0", ""]]);
+
+    await lenient.set({ beta: "yes", "<i>a</i>\n": 1 });
+    const rejected = [id, "rejected", "uses version 0", "beta, <i>a</i>\\u000a"];
+    await expectRows([rejected, behind, ["billing-1", "applied", "uses version 1", ""]]);
+    await ui.page.getByText("3 instances: 1 rejected, 1 behind, 1 applied").waitFor();
+    await ui.page.setViewportSize({ width: 375, height: 800 });
+    expect(await ui.page.evaluate("document.documentElement.scrollWidth")).toBeLessThanOrEqual(375);
+    await ui.open("Now");
+    await ui.page.getByRole("region", { name: "Problems" }).getByText("version 1 rejected by 1 of 3").waitFor();
+
+    await ui.open("Configuration");
+    await ui.page.getByRole("list", { name: "Versions" }).getByRole("button").last().click();
+    await ui.confirm("Roll back to version 0…", "Roll back");
+    await expectRows([behind, ["billing-1", "applied", "uses version 2", ""], [id, "applied", "uses version 2", ""]]);
+    await ui.open("Now");
+    await ui.page.getByRole("heading", { level: 1, name: /no problems/i }).waitFor();
+    await client.delete(stuckPath);
+  });
+
+  test("keeps listing a deleted configuration that an instance rejects", async () => {
+    await using _watcher = await ConfigWatcher.open(client, path, { report: { id: "orders-1" } });
+    await client.delete(path);
+    await ui.open("Now");
+    await ui.page.getByText("missing znode rejected by 1 of 1 instance").waitFor();
+    await ui.page.getByRole("link", { name: "missing znode" }).click();
+    await ui.page.getByRole("region", { name: "Instances" }).getByText("missing", { exact: true }).waitFor();
+    await client.create(path, "{}");
+    await expectRows([["orders-1", "applied", "uses version 0", ""]]);
+  });
+
+  test("says that the instances are outside an inspector whose root is the configuration", async () => {
+    await client.create(`${parent}/config`, "{}");
+    await using own = await openInspector(inject("zookeeper").connectString, ["--path", `${parent}/config`]);
+    await own.open("Configuration");
+    await eventually(async () => expect(await own.page.getByText("Inspect the parent of this znode").count()).toBe(1));
+  });
+});
