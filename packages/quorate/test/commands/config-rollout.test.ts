@@ -32,7 +32,7 @@ afterEach(() => {
 });
 
 /** Opens a watcher that requires a boolean at `key`, and waits for its report. */
-async function instance(id: string, key = "on"): Promise<ConfigWatcher<unknown>> {
+async function instance(id: string, key = "on"): Promise<ConfigWatcher> {
   const validate = (value: unknown) =>
     typeof (value as { on?: unknown }).on === "boolean" ? { value } : { issues: [{ message: "no", path: [key] }] };
   const schema = { "~standard": { version: 1, vendor: "test", validate } } as const;
@@ -148,11 +148,13 @@ test.each([
   expect(Buffer.from((await client.get(path)).data ?? []).toString()).toBe('{"on":true}');
 });
 
-test("config edit --wait reports a rejection", async () => {
+test("config edit --wait reports a rejection and advises a rollback", async () => {
   skipWithout("POSIX commands");
   await using _ = await instance("a");
   vi.stubEnv("VISUAL", "printf {} >");
-  expectOutcome(await config("edit", path, "--wait", "--json"), 1, "rejected", [{ id: "a", issues: ["on"] }]);
+  const called = await config("edit", path, "--wait", "--json");
+  expectOutcome(called, 1, "rejected", [{ id: "a", issues: ["on"] }]);
+  expect(called.stderr).toContain("to undo it: quorate config rollback");
 });
 
 test("--wait in quorate shell advises a line that the shell accepts", async () => {

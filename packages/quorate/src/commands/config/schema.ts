@@ -37,7 +37,6 @@ export async function loadSchema(file: string | undefined, signal: AbortSignal):
 async function runUserCode<T>(work: () => Promise<T>, signal: AbortSignal): Promise<T> {
   userCode.hasRun = true;
   const finished = new AbortController();
-  // oxlint-disable-next-line typescript/unbound-method -- it is only assigned back
   const { write } = process.stdout;
   process.stdout.write = process.stderr.write.bind(process.stderr);
   const timeout = pause(30_000, signal, finished.signal).then(() => {

@@ -134,7 +134,7 @@ export function editConfig(): Command {
       else await file.remove();
       throw error;
     }
-    if (written !== undefined) return finishWrite(run, command, watcher, written);
+    if (written !== undefined) return await finishWrite(run, command, watcher, written);
     const current = watcher.version;
     await assertValid?.({ path, stored: current.value, text: current.value, format, fallback }, "the unchanged text");
     await finishWrite(run, command, watcher, current, "unchanged");
