@@ -170,7 +170,7 @@ const projects: readonly Project[] = [
     tier: "extended",
     include: [
       "test/integration/{auth,errors,limits,operations,operations-extended,sasl,session,tls,transactions,watches-*}.test.ts",
-      "test/integration/{config,leader,liveness,lock,lock-reaping,registry-register,sync-queue}.test.ts",
+      "test/integration/{config,config-reports,leader,liveness,lock,lock-reaping,registry-register,sync-queue}.test.ts",
       "test/permissions/**/*.test.ts",
     ],
     ...onRelease("3.9"),
@@ -178,7 +178,7 @@ const projects: readonly Project[] = [
   {
     name: "zookeeper-3.4",
     tier: "extended",
-    include: ["test/integration/{config,leader,liveness,lock,operations,registry-register}.test.ts"],
+    include: ["test/integration/{config,config-reports,leader,liveness,lock,operations,registry-register}.test.ts"],
     ...onRelease("3.4"),
   },
   // The native driver has no TLS or SASL.
@@ -188,7 +188,7 @@ const projects: readonly Project[] = [
     include: [
       // Every driver feature, and each recipe once.
       "test/integration/{auth,caches,chroot,errors,limits,operations,session,transactions,watches}*.test.ts",
-      "test/integration/{config,leader,liveness,lock,registry-register,sync-barrier,sync-counter,sync-value}.test.ts",
+      "test/integration/{config,config-reports,leader,liveness,lock,registry-register,sync-barrier,sync-counter,sync-value}.test.ts",
       "test/faults/{close,connect,dns,expiry,failover,replies,session-deadline}.test.ts",
       "test/native/**/*.test.ts",
     ],
@@ -235,7 +235,7 @@ const projects: readonly Project[] = [
     name: "embedded-keeper",
     tier: "extended",
     include: [
-      "test/integration/{config,leader,liveness,lock,registry-discover,registry-register,schedule,shards,sync-queue}.test.ts",
+      "test/integration/{config,config-reports,leader,liveness,lock,registry-discover,registry-register,schedule,shards,sync-queue}.test.ts",
       "test/integration/{lock-multi,lock-read-write,lock-semaphore,sync-barrier,sync-counter,sync-ids,sync-value}.test.ts",
     ],
     ...waiting,
