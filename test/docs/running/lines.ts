@@ -1,3 +1,4 @@
+import { ConfigWatcher } from "@quorate/config";
 import { LeaderLatch } from "@quorate/leader";
 import { Mutex } from "@quorate/lock";
 import { Schedule } from "@quorate/schedule";
@@ -46,6 +47,13 @@ const holdsMail: Expiry = {
 
 /** Keyed by the line without its comment. Any other line runs unchanged, and must exit with status 0. */
 export const lines: Readonly<Record<string, Line>> = {
+  "quorate config status /config/app": {
+    before: async ({ client }) => {
+      const config = await ConfigWatcher.open(client, "/config/app", { codec: "text", report: { id: "web-1" } });
+      await eventually(async () => (await config.instances()).length === 1);
+    },
+    shows: /^web-1 +\d+ +applied/m,
+  },
   "npm start --workspace examples/exclusive-job": { inRepository: true, shows: /holding the lock, fencing token \d+/ },
   "npm start --workspace examples/nightly-job": { inRepository: true, shows: /: done\n/ },
   "npm start --workspace examples/scheduler": { inRepository: true, shows: /scheduler-2 runs the task/ },
