@@ -64,17 +64,22 @@ export async function keepReport(client: Client, path: string, id: string, live:
  */
 async function create(session: Session, node: string, data: string): Promise<void> {
   const history = parentPath(parentPath(node));
+  const { capabilities } = session;
   const missing: string[] = [];
   for (const ancestor of [parentPath(node), history, parentPath(history)]) {
-    const stored = (await ignoreNoNode(session.getAcl(ancestor)))?.acl;
-    if (stored === undefined) {
+    // The native driver can neither read nor set an ACL.
+    const found = await (capabilities.has("get-acl")
+      ? ignoreNoNode(session.getAcl(ancestor))
+      : session.exists(ancestor));
+    if (found === undefined) {
       missing.unshift(ancestor);
       continue;
     }
-    const acl = hasHiddenDigests(stored) ? undefined : stored;
-    if (acl === undefined && missing.includes(history))
+    const isHidden = "acl" in found && hasHiddenDigests(found.acl);
+    if (isHidden && missing.includes(history))
       throw new InvalidArgumentError(`cannot copy the ACL of ${ancestor}; create ${parentPath(node)} first`);
-    if (missing.length === 0 || !session.capabilities.has("transactions") || !session.capabilities.has("containers"))
+    const acl = "acl" in found && !isHidden ? found.acl : undefined;
+    if (missing.length === 0 || !capabilities.has("transactions") || !capabilities.has("containers"))
       return void (await session.create(node, data, { mode: "ephemeral", parents: "container", acl }));
     // The servers never delete a container that has had no child, so the client must not close between these creates.
     const transaction = session.transaction();
