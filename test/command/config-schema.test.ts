@@ -47,3 +47,11 @@ test.each(["the command", "quorate shell"])(
     expect(JSON.parse(result.stdout)).toMatchObject({ text });
   },
 );
+
+test.each(["process.exit(0)", "void Promise.reject(new Error('no')); await new Promise(() => {})"])(
+  "config set --schema exits with 2 if the module ends the process with %s",
+  async (code) => {
+    const args = ["config", "set", "/app", "{}", "--dry-run", "--schema", await file("ends.mjs", code)];
+    expect(await quorate(args)).toMatchObject({ status: 2, stderr: expect.stringContaining("ended the process") });
+  },
+);

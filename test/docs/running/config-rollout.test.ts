@@ -39,7 +39,7 @@ test("the commands of config-rollout.md exit with the stated statuses while its 
     const { data, stat } = await client.get("/config/checkout");
     return [stat.version, JSON.parse(Buffer.from(data ?? []).toString())];
   };
-  await client.create("/config/checkout", '{"poolSize":4}', { parents: true });
+  await runLines("share-the-schema", directory, server.connectString);
   const env = { QUORATE_CONNECT: server.connectString };
   await using application = new RunningProcess(process.execPath, ["application.mjs"], { cwd: directory, env });
   await stage.hasEphemerals("/config/.history/checkout@instances/");

@@ -1,7 +1,7 @@
 import { type Client, connect } from "@quorate/core";
 import { Barrier, CountDownLatch } from "@quorate/sync";
 import { type SimulatedEnsemble, simulate, type World } from "@quorate/testing/simulation";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import type { SimulatedWorld } from "../../../packages/testing/src/simulation/world.ts";
 import { beforeNextDelete } from "../../support/before-next-delete.ts";
 
@@ -17,6 +17,15 @@ function holdBack(world: World, zookeeper: SimulatedEnsemble, client: Client): v
   link.setSilent(true);
   world.at(world.now + 8_000, () => client.setServers("zk2:2181"));
   world.at(world.now + 9_900, () => link.setSilent(false));
+}
+
+/** `countDown()` syncs and reads first. Its create is the request that has to hang. */
+function holdBackCreate(world: World, zookeeper: SimulatedEnsemble, client: Client): void {
+  const create = client.create.bind(client);
+  vi.spyOn(client, "create").mockImplementationOnce((...args) => {
+    holdBack(world, zookeeper, client);
+    return create(...args);
+  });
 }
 
 async function behindSilence(world: World, isSet: boolean) {
@@ -68,11 +77,8 @@ test("a delayed countDown() request does not count again after a reset", () =>
     const client = await connected();
     const latch = new CountDownLatch(client, "/latch", { count: 1 });
     await latch.count();
-    const counting = latch.countDown();
-    // countDown() reads the latch first. This lets that request be sent.
-    await world.run(0);
-    holdBack(world, zookeeper, client);
-    expect(await counting).toEqual({ count: 0, repeated: false });
+    holdBackCreate(world, zookeeper, client);
+    expect(await latch.countDown()).toEqual({ count: 0, repeated: false });
     await latch.reset();
     await world.run("1m");
     expect(await latch.count()).toBe(1);
@@ -85,9 +91,8 @@ test("countDown() does not retry in a latch that was recreated while it waited f
     const other = new CountDownLatch(await connect("zk3:2181"), "/latch", { count: 1 });
     const latch = new CountDownLatch(client, "/latch", { count: 1 });
     await latch.count();
+    holdBackCreate(world, zookeeper, client);
     const counting = latch.countDown();
-    await world.run(0);
-    holdBack(world, zookeeper, client);
     world.at("15s", () => zookeeper.delete("/latch"));
     world.at("16s", () => other.count());
     await expect(counting).rejects.toMatchObject({ outcome: "unknown" });

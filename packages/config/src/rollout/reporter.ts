@@ -1,4 +1,4 @@
-import { type Client, InvalidArgumentError, type Session, systemRandom } from "@quorate/core";
+import { type Client, InvalidArgumentError, openAcl, type Session, systemRandom } from "@quorate/core";
 import { joinPath, onAbort, parentPath, pause, reportsPathOf, timers } from "@quorate/core/internal";
 import { deleteOwnNode, ignoreNoNode, isConflict, retryInSession } from "@quorate/core/recipe";
 import { hasHiddenDigests } from "../history/store.ts";
@@ -76,9 +76,10 @@ async function create(session: Session, node: string, data: string): Promise<voi
       continue;
     }
     const isHidden = "acl" in found && hasHiddenDigests(found.acl);
-    if (isHidden && missing.includes(history))
+    if (isHidden && missing.length > 0)
       throw new InvalidArgumentError(`cannot copy the ACL of ${ancestor}; create ${parentPath(node)} first`);
-    const acl = "acl" in found && !isHidden ? found.acl : undefined;
+    // The client's own ACL could hide the report from operators. Only those who may list the directory learn its name.
+    const acl = isHidden ? openAcl : "acl" in found ? found.acl : undefined;
     if (missing.length === 0 || !capabilities.has("transactions") || !capabilities.has("containers"))
       return void (await session.create(node, data, { mode: "ephemeral", parents: "container", acl }));
     // The servers never delete a container that has had no child, so the client must not close between these creates.

@@ -9,6 +9,8 @@ const path = "/config/app";
 const directory = "/config/.history/app@instances";
 const schema = z.object({ size: z.number(), db: z.object({ password: z.string().max(8) }).optional() });
 const owner = { scheme: "digest", username: "owner", password: "test" } as const;
+/** Everything but ADMIN for all clients, so the server hides the owner's digest from them. */
+const sharedAcl = [{ perms: 15, id: { scheme: "world", id: "anyone" } }, ...creatorAcl];
 
 interface Scene {
   readonly world: World;
@@ -213,6 +215,15 @@ describe("a report", () => {
       expect(await admin.children("/config/.history")).toEqual(["app"]);
     }));
 
+  test("is readable in a prepared directory whose ACL the watcher cannot copy", () =>
+    withConfig(async ({ open, connect: connectTo, admin }) => {
+      await admin.create(directory, null, { parents: true, acl: sharedAcl });
+      const auth = { scheme: "digest", username: "app", password: "test" } as const;
+      await open({}, await connectTo({ auth, acl: creatorAcl }));
+      const operator = await ConfigWatcher.open(admin, path);
+      expect(await operator.instances()).toMatchObject([{ id: "a", state: "applied" }]);
+    }));
+
   test("does not give its directories the application's private ACL", () =>
     withConfig(async ({ open, connect: connectTo, admin }) => {
       const auth = { scheme: "digest", username: "app", password: "test" } as const;
@@ -227,6 +238,7 @@ describe("a watcher that cannot report", () => {
   test.for<[string, (admin: Client) => Promise<unknown>]>([
     ["without permission", (admin) => admin.setAcl("/config", readAcl)],
     ["below an ACL that it cannot copy", (admin) => admin.setAcl("/config", privateAcl)],
+    ["in a .history whose ACL it cannot copy", (admin) => admin.create("/config/.history", null, { acl: sharedAcl })],
     ["over a quota", (admin) => setHardQuota(admin, "/config", { count: 2 })],
   ])("%s gets every change, warns once, and leaves nothing behind", ([, restrict]) =>
     withConfig(async ({ open, store, admin, world, warnings }) => {
@@ -240,7 +252,8 @@ describe("a watcher that cannot report", () => {
       await config.close();
       await world.run("200s");
       expect(warnings).toEqual([expect.stringContaining(`config ${path}: failed to report to ${directory}: `)]);
-      expect(await admin.children("/config")).toEqual(["app"]);
+      expect((await admin.children("/config")).filter((name) => name !== ".history")).toEqual(["app"]);
+      expect(await admin.exists(directory)).toBeUndefined();
     }),
   );
 

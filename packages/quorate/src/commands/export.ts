@@ -35,8 +35,11 @@ export function exportTree(): Command {
     const { inBatches, readSubtree } = await import("../cli/subtree.ts");
     const { aclText } = await import("../cli/acl-text.ts");
     const { configOfReports, historyName, nodeName, parentPath } = await import("@quorate/core/internal");
-    const isSkipped = (path: string): boolean => configOfReports(path) !== undefined;
-    const found = await out.progress(`reading ${root}`, readSubtree(client, root, { signal, isSkipped }));
+    // The history of a znode named `x@instances` has the same path as the reports on `x`, but its entries are numbers.
+    const isSkipped = (path: string): boolean =>
+      configOfReports(parentPath(path)) !== undefined && !/\/\d+$/.test(path);
+    const read = await out.progress(`reading ${root}`, readSubtree(client, root, { signal, isSkipped }));
+    const found = read.filter(({ path, depth, stat }) => depth === 0 || stat.dataLength > 0 || !configOfReports(path));
     const parents = new Set(found.slice(1).map(({ path }) => parentPath(path)));
     const kept = found.filter(
       ({ path, depth, stat }) =>

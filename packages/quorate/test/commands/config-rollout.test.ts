@@ -192,3 +192,21 @@ test.each([
   expect(await call(["export", ...options], server)).toEqual(before);
   expect(before.stdout.includes(".history")).toBe(history === "a history");
 });
+
+test("--wait waits for an instance whose report appears only after the write", async () => {
+  await instance("lax");
+  await client.delete(reports, { recursive: true });
+  const running = await waiting("--json");
+  await eventually(async () => (await client.exists(reports))?.numChildren === 1);
+  const seen = String((await client.exists(path))?.mzxid);
+  const rejected = { reason: "schema", keys: ["on"] };
+  const report = { format: 1, id: "strict", version: 0, mzxid: "1", source: "server", seen, rejected };
+  await client.create(`${reports}/strict`, JSON.stringify(report));
+  expectOutcome(await running.result, 1, "rejected", [{ id: "lax" }, { id: "strict" }]);
+});
+
+test("export keeps the history of a configuration whose name ends with @instances", async () => {
+  await config("set", "/config/a@instances", "{}");
+  const { nodes } = JSON.parse((await call(["export", "/config"], server)).stdout) as { nodes: { path: string }[] };
+  expect(nodes.map((node) => node.path)).toContainEqual(expect.stringMatching(/a@instances\/\d+$/));
+});

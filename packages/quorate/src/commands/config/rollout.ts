@@ -1,6 +1,6 @@
 import { type ConfigInstance, type ConfigVersion, type ConfigWatcher, instanceReader } from "@quorate/config";
 import type { Client } from "@quorate/core";
-import { pause, timers } from "@quorate/core/internal";
+import { pause, reportsPathOf, timers } from "@quorate/core/internal";
 import { parseProblem, writeProblem } from "@quorate/inspector/parts";
 import type { Command } from "commander";
 import { optionalRead, serverCommand, setConnectedAction, withProgress } from "../../cli/command.ts";
@@ -88,8 +88,9 @@ async function awaitInstances(
   const endsAt = timers.performance.now() + waitMs;
   const read = instanceReader(client, path);
   const ids = new Set<string>();
-  // Instances may have had no place for their reports before the znode existed.
-  if (written.version === 0) await pause(Math.min(waitMs, 2_500), signal);
+  // If the reports had no directory before the write, the first report does not mean that all instances have reported.
+  const directory = await client.exists(reportsPathOf(path), { signal, timeoutMs: waitMs + 2_000 });
+  if (directory === undefined || directory.czxid > written.mzxid) await pause(Math.min(waitMs, 2_500), signal);
   for (;;) {
     const leftMs = Math.max(0, endsAt - timers.performance.now());
     const { mzxid, instances } = await read({ signal, timeoutMs: Math.ceil(leftMs) + 2_000 });

@@ -4,7 +4,7 @@ import { codecNamed } from "@quorate/config";
 import { formatInvalid, type LoadedCodec, pause, type Schema } from "@quorate/core/internal";
 import { Format } from "@quorate/core/recipe";
 import { type ConfigWrite, formatOfWrite } from "@quorate/inspector/parts";
-import { codeOf, UsageError, userCode } from "../../cli/exit-status.ts";
+import { codeOf, ExitStatus, UsageError, userCode } from "../../cli/exit-status.ts";
 import { messageOf } from "../../cli/output.ts";
 
 type Module = { readonly default?: Module } & Partial<Schema>;
@@ -39,11 +39,18 @@ async function runUserCode<T>(work: () => Promise<T>, signal: AbortSignal): Prom
   const finished = new AbortController();
   const { write } = process.stdout;
   process.stdout.write = process.stderr.write.bind(process.stderr);
+  // A module that calls process.exit(0) must not look like a successful write.
+  const onExit = (): void => {
+    process.stderr.write("quorate: the schema ended the process; nothing was written\n");
+    process.exitCode = ExitStatus.usage;
+  };
+  process.once("exit", onExit);
   const timeout = pause(30_000, signal, finished.signal).then(() => {
     throw new UsageError("the schema did not finish within 30s");
   });
   return Promise.race([work(), timeout]).finally(() => {
     process.stdout.write = write;
+    process.off("exit", onExit);
     finished.abort();
   });
 }
