@@ -192,15 +192,19 @@ export class LeaderLatch {
 
   /** Returns the leader after a plain `sync()`, or undefined if there are no participants. */
   leader(options: CallOptions = {}): Promise<Leader | undefined> {
-    return withDeadline(options, { op: "leader", path: this.path, options: callOptionNames }, (inner) =>
-      readLeader(this.#client, this.#queue, inner),
+    return withDeadline(
+      options,
+      { op: "leader", path: this.path, options: callOptionNames, client: this.#client },
+      (inner) => readLeader(this.#client, this.#queue, inner),
     );
   }
 
   /** Returns all participants in queue order, starting with the leader. */
   participants(options: CallOptions = {}): Promise<Participant[]> {
-    return withDeadline(options, { op: "participants", path: this.path, options: callOptionNames }, (inner) =>
-      readParticipants(this.#client, this.#queue, inner),
+    return withDeadline(
+      options,
+      { op: "participants", path: this.path, options: callOptionNames, client: this.#client },
+      (inner) => readParticipants(this.#client, this.#queue, inner),
     );
   }
 
@@ -335,7 +339,7 @@ export class LeaderLatch {
   #win(options: CallOptions): Promise<LatchTerm> {
     return withDeadline(
       options,
-      { op: "lead", path: this.path },
+      { op: "lead", path: this.path, client: this.#client },
       async ({ signal }) => new LatchTerm(await winElection(this.#campaign, signal), this.path),
       (term) => term[Symbol.asyncDispose](),
       cleanupTimeoutMs(this.#client),

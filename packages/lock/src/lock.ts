@@ -110,7 +110,10 @@ export abstract class Lock<Options extends CallOptions = CallOptions, Held exten
     const extension = timeoutMs === undefined ? undefined : new TimeoutExtension();
     const take = ({ signal }: CallOptions): Promise<Held> => this.take(options, signal, extension);
     const wait = (): Promise<Held> =>
-      this.#nameHolderOnTimeout(withDeadline(options, context, take, discard, cleanupMs, extension), timeoutMs);
+      this.#nameHolderOnTimeout(
+        withDeadline(options, { ...context, client: this.client }, take, discard, cleanupMs, extension),
+        timeoutMs,
+      );
     if (!waitChannel.hasSubscribers) return wait();
     return traced(waitChannel, { ...this.resource, client: this.client } satisfies WaitTrace, wait);
   }
@@ -125,7 +128,13 @@ export abstract class Lock<Options extends CallOptions = CallOptions, Held exten
   tryAcquire(options: Options = {} as Options): Promise<Held | undefined> {
     const context = { op: "tryAcquire", path: this.path, options: this.#optionNames };
     const cleanupMs = cleanupTimeoutMs(this.client);
-    return withDeadline(options, context, ({ signal }) => this.tryTake(options, signal), discard, cleanupMs);
+    return withDeadline(
+      options,
+      { ...context, client: this.client },
+      ({ signal }) => this.tryTake(options, signal),
+      discard,
+      cleanupMs,
+    );
   }
 
   /**
@@ -200,7 +209,8 @@ export abstract class Lock<Options extends CallOptions = CallOptions, Held exten
     if (timeoutMs === undefined) return acquiring;
     const deadline = timers.performance.now() + timeoutMs;
     return acquiring.catch(async (error: Error) => {
-      if (!(error instanceof TimeoutError)) throw error;
+      // With a cause, no server is connected.
+      if (!(error instanceof TimeoutError) || error.cause !== undefined) throw error;
       const remainingMs = deadline + cleanupTimeoutMs(this.client)() - timers.performance.now();
       // oxlint-disable-next-line typescript/no-deprecated -- an application may have overridden the old name
       const holder = remainingMs > 0 ? await describeHolder(this.client, this.lines, remainingMs) : undefined;

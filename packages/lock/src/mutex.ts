@@ -104,8 +104,10 @@ export class Mutex extends Lock<AcquireOptions> {
 
   /** Returns the holder according to the connected server, or undefined if the lock is free. */
   holder(options: CallOptions = {}): Promise<LockContender | undefined> {
-    return withDeadline(options, { op: "holder", path: this.path, options: callOptionNames }, (inner) =>
-      readFirstContender(this.client, this.#queue, inner),
+    return withDeadline(
+      options,
+      { op: "holder", path: this.path, options: callOptionNames, client: this.client },
+      (inner) => readFirstContender(this.client, this.#queue, inner),
     );
   }
 
@@ -122,8 +124,10 @@ export class Mutex extends Lock<AcquireOptions> {
    * @returns false if the lock has no holder
    */
   revoke(options: CallOptions = {}): Promise<boolean> {
-    return withDeadline(options, { op: "revoke", path: this.path, options: callOptionNames }, (inner) =>
-      revokeHolder(this.client, this.#queue, inner),
+    return withDeadline(
+      options,
+      { op: "revoke", path: this.path, options: callOptionNames, client: this.client },
+      (inner) => revokeHolder(this.client, this.#queue, inner),
     );
   }
 

@@ -115,6 +115,7 @@ export class ServiceRegistry<Payload = unknown, Input = never> implements AsyncD
     this.#random = guardedRandom(random, client.logger);
     this.#caches = new SharedCaches(client, basePath);
     this.#discovery = new Discovery({
+      client,
       chroot: chrootOf(client),
       logger: client.logger,
       random: this.#random,
@@ -159,7 +160,7 @@ export class ServiceRegistry<Payload = unknown, Input = never> implements AsyncD
       const discard = (late: Registration<Own>) => late.close();
       const context = { op: "register", path };
       const open = (outer: CallOptions) =>
-        withDeadline(outer, context, register, discard, cleanupTimeoutMs(this.#client));
+        withDeadline(outer, { ...context, client: this.#client }, register, discard, cleanupTimeoutMs(this.#client));
       return await this.#opening.run(options, context, open, discard);
     } catch (error) {
       this.#registered.delete(path);
@@ -215,6 +216,11 @@ export class ServiceRegistry<Payload = unknown, Input = never> implements AsyncD
     this.#open.clear();
     const closing = open.map((each) => each[Symbol.asyncDispose]());
     await Promise.all([...closing, this.#opening.cancel(), this.#discovery.close()]);
+  }
+
+  /** @internal */
+  get discoveredNames(): readonly string[] {
+    return this.#discovery.names;
   }
 
   [Symbol.asyncDispose](): Promise<void> {

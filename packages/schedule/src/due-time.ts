@@ -13,7 +13,7 @@ import { instant } from "./wall-clock.ts";
  */
 export function readDueTime(client: Client, path: string, options: CallOptions): Promise<Date | undefined> {
   const op = "dueAt";
-  return withDeadline(options, { op, path, options: callOptionNames }, async (inner) => {
+  return withDeadline(options, { op, path, options: callOptionNames, client }, async (inner) => {
     const stored = stateAt(client, path);
     const [stateNode, controlNode] = await Promise.all([
       ignoreNoNode(client.get(stored.path, inner)),

@@ -80,7 +80,7 @@ export class Participant {
     const { client, path, signal } = this.#job;
     const { lease, session } = await withDeadline(
       { signal },
-      { op: "run", path },
+      { op: "run", path, client: this.#job.client },
       (inner) => retryAcrossSessions(client, inner.signal, (current) => this.#acquire(current, inner.signal)),
       (late) => late.lease[Symbol.asyncDispose](),
       cleanupTimeoutMs(client),

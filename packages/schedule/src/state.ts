@@ -289,7 +289,7 @@ export function readSchedule(
   options: CallOptions = {},
 ): Promise<StoredSchedule | undefined> {
   validatePath(path, "schedule");
-  return withDeadline(options, { op: "history", path, options: callOptionNames }, async (inner) => {
+  return withDeadline(options, { op: "history", path, options: callOptionNames, client }, async (inner) => {
     checkClient(client, { op: "history", path });
     const state = await readState(client, path, inner);
     // The quorum sync for the state covers this read too.

@@ -44,7 +44,7 @@ export interface Ownership {
  */
 export function readOwnership(client: Client, path: string, options: CallOptions = {}): Promise<Ownership> {
   validatePath(path, "owners");
-  return withDeadline(options, { op: "owners", path, options: callOptionNames }, async (inner) => {
+  return withDeadline(options, { op: "owners", path, options: callOptionNames, client }, async (inner) => {
     checkClient(client, { op: "owners", path });
     // The connected server may lag behind.
     await client.sync(path, inner);

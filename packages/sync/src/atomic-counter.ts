@@ -108,7 +108,7 @@ export class AtomicCounter {
    */
   get(options: CallOptions = {}): Promise<bigint> {
     const context = { op: "get", path: this.path, options: callOptionNames };
-    return withDeadline(options, { ...context, outcome: () => "not-applied" }, async (inner) => {
+    return withDeadline(options, { ...context, outcome: () => "not-applied", client: this.#client }, async (inner) => {
       const { data } = (await readNewest(this.#client, this.path, inner)) ?? { data: null };
       return data === null || data.length === 0 ? this.#initial : this.#layout.decode(data, context);
     });

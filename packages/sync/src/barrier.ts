@@ -90,12 +90,16 @@ export class Barrier {
 
   /** Whether the barrier is set, read after a quorum sync. */
   isSet(options: CallOptions = {}): Promise<boolean> {
-    return withDeadline(options, { op: "isSet", path: this.path, options: callOptionNames }, async (inner) => {
-      const stat = await quorumRead(this.#client, this.path, inner, () =>
-        catchNoAuth(this.#client.exists(this.path, inner)),
-      );
-      return stat !== undefined;
-    });
+    return withDeadline(
+      options,
+      { op: "isSet", path: this.path, options: callOptionNames, client: this.#client },
+      async (inner) => {
+        const stat = await quorumRead(this.#client, this.path, inner, () =>
+          catchNoAuth(this.#client.exists(this.path, inner)),
+        );
+        return stat !== undefined;
+      },
+    );
   }
 
   /**
@@ -107,7 +111,7 @@ export class Barrier {
    */
   async wait(options: CallOptions = {}): Promise<void> {
     const context = { op: "wait", path: this.path, options: callOptionNames };
-    await withCallerSignal(options, context, ({ signal }) => this.#removal.join(signal));
+    await withCallerSignal(options, { ...context, client: this.#client }, ({ signal }) => this.#removal.join(signal));
   }
 
   #untilRemoved(inner: CallOptions): Promise<boolean> {
@@ -126,7 +130,7 @@ export class Barrier {
     callOptions: CallOptions,
     write: (session: Session, inner: CallOptions, attempts: WriteAttempts) => Promise<void>,
   ): Promise<void> {
-    await withDeadline(callOptions, { op, path: this.path, options: callOptionNames }, (inner) =>
+    await withDeadline(callOptions, { op, path: this.path, options: callOptionNames, client: this.#client }, (inner) =>
       WriteAttempts.track((attempts) =>
         retryAcrossSessions(this.#client, inner.signal, async (session) => {
           try {

@@ -121,9 +121,13 @@ export class CountDownLatch {
    * @throws CountMismatchError; TimeoutError, AbortedError; ConnectionLossError; ServerError; ClosedError
    */
   count(options: CallOptions = {}): Promise<number> {
-    return withDeadline(options, { op: "count", path: this.path, options: callOptionNames }, async (inner) => {
-      return (await this.#newestState(inner)).count;
-    });
+    return withDeadline(
+      options,
+      { op: "count", path: this.path, options: callOptionNames, client: this.#client },
+      async (inner) => {
+        return (await this.#newestState(inner)).count;
+      },
+    );
   }
 
   /**
@@ -137,7 +141,7 @@ export class CountDownLatch {
    *   ConnectionLossError with `outcome: "unknown"` if a response was lost and the latch was reset in the meantime
    */
   async countDown(options: CountDownOptions = {}): Promise<CountDown> {
-    const context = { op: "countDown", path: this.path };
+    const context = { op: "countDown", path: this.path, client: this.#client };
     checkOptions(options, countDownOptions, context);
     const { id = systemRandom.uuid() } = options;
     if (typeof id !== "string" || id === "" || id.includes("/")) {
@@ -168,8 +172,10 @@ export class CountDownLatch {
    * @throws CountMismatchError; TimeoutError, AbortedError; ServerError; ClosedError
    */
   async wait(options: CallOptions = {}): Promise<void> {
-    await withCallerSignal(options, { op: "wait", path: this.path, options: callOptionNames }, ({ signal }) =>
-      this.#opening.join(signal),
+    await withCallerSignal(
+      options,
+      { op: "wait", path: this.path, options: callOptionNames, client: this.#client },
+      ({ signal }) => this.#opening.join(signal),
     );
   }
 
@@ -184,7 +190,9 @@ export class CountDownLatch {
   async reset(options: CallOptions = {}): Promise<void> {
     const context = { op: "reset", path: this.path, options: callOptionNames };
     requireCapability(this.#client, "transactions", context);
-    await withDeadline(options, context, (inner) => WriteAttempts.track((attempts) => this.#reset(attempts, inner)));
+    await withDeadline(options, { ...context, client: this.#client }, (inner) =>
+      WriteAttempts.track((attempts) => this.#reset(attempts, inner)),
+    );
   }
 
   /** Checks the latch now and after every watch event. Retries transient errors, across sessions. */

@@ -88,7 +88,7 @@ export class SharedValue<Value = unknown, Input = Value> {
    */
   get(options: CallOptions = {}): Promise<SharedVersion<Value>> {
     const context = { op: "get", path: this.path, options: callOptionNames, outcome: notApplied };
-    return withDeadline(options, context, async (inner) =>
+    return withDeadline(options, { ...context, client: this.#client }, async (inner) =>
       this.#returning(await this.#versionIn(await this.#newest(inner), "get")),
     );
   }
@@ -209,7 +209,9 @@ export class SharedValue<Value = unknown, Input = Value> {
     const context = { op: "watch", path: this.path, outcome: notApplied };
     const nodes = watchNode(this.#client, this.path, callOptions.signal);
     // The signal ends `nodes` by itself.
-    const first = await withDeadline({ timeoutMs: callOptions.timeoutMs }, context, () => nodes.next());
+    const first = await withDeadline({ timeoutMs: callOptions.timeoutMs }, { ...context, client: this.#client }, () =>
+      nodes.next(),
+    );
     if (first.done === true) return;
     yield await this.#stateOf(first.value, "watch");
     for await (const node of nodes) yield await this.#stateOf(node, "watch");

@@ -17,7 +17,8 @@ import { setAtVersion } from "./version-gap.ts";
  */
 export async function restoreConfigVersion(client: Client, path: string, options: CallOptions = {}): Promise<boolean> {
   checkClient(client, { op: "restoreConfigVersion", path });
-  return withDeadline(options, { op: "restoreConfigVersion", path, options: callOptionNames }, async (callOptions) => {
+  const context = { op: "restoreConfigVersion", path, options: callOptionNames, client };
+  return withDeadline(options, context, async (callOptions) => {
     const headPath = historyPathOf(path);
     const read = (at: string): Promise<Znode | undefined> => ignoreNoNode(client.get(at, callOptions));
     const [node, head] = await quorumRead(client, path, callOptions, () => Promise.all([read(path), read(headPath)]));

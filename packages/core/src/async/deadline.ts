@@ -1,7 +1,9 @@
 import { checkObject, checkOptions, type OptionNames } from "../arguments/arguments.ts";
 import { checkNumber, invalidArgument } from "../arguments/ranges.ts";
+import type { ConnectionState } from "../client/connection-state.ts";
 import type { CallTarget } from "../errors/client-errors.ts";
-import { AbortedError, type Outcome, TimeoutError } from "../errors/client-errors.ts";
+import { AbortedError, ConnectionLossError, type Outcome, TimeoutError } from "../errors/client-errors.ts";
+import { peekState } from "../session/peek.ts";
 import { clampDelay, ignoresFakeTimers, timers } from "../time/timers.ts";
 import { isMassAbort, onAbort } from "./abort.ts";
 import { attempted } from "./promises.ts";
@@ -30,6 +32,8 @@ export interface ErrorContext extends CallTarget {
    * that runs in real time.
    */
   readonly hasDefaultTimeout?: boolean;
+  /** If this client has no connection when the call times out, the error says so. */
+  readonly client?: { readonly state: ConnectionState } | undefined;
 }
 
 /**
@@ -222,7 +226,12 @@ export function aborted(signal: AbortSignal, context: ErrorContext): AbortedErro
 }
 
 function timedOut(timeoutMs: number, context: ErrorContext): TimeoutError {
-  return new TimeoutError(`${describe(context)}: timed out after ${timeoutMs} ms`, details(context));
+  const message = `${describe(context)}: timed out after ${timeoutMs} ms`;
+  const state = context.client && peekState(context.client);
+  const known = details(context);
+  if (state !== "connecting" && state !== "suspended" && state !== "lost") return new TimeoutError(message, known);
+  const cause = new ConnectionLossError("no ZooKeeper server is connected", known);
+  return new TimeoutError(`${message}: ${cause.message}`, { ...known, cause });
 }
 
 function describe({ op, path }: ErrorContext): string {

@@ -27,13 +27,14 @@ export interface CacheReader {
   /** Shared by all caches of the client. */
   readonly aclPoller: AclPoller;
   readonly viewReads?: ViewReads;
+  readonly client?: RequestExecutor["client"];
   readonly logger: Logger;
 }
 
 /** While a server is connected, reads are sent immediately, and concurrent reads of one cache are batched. */
 export function cacheReader(
   executor: Pick<RequestExecutor, "call" | "chroot">,
-  shared: Pick<CacheReader, "watch" | "aclPoller" | "viewReads" | "logger">,
+  shared: Pick<CacheReader, "watch" | "aclPoller" | "viewReads" | "logger" | "client">,
 ): CacheReader {
   const { toServer } = executor.chroot;
   const reads = new ReadBatch(

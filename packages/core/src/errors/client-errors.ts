@@ -64,7 +64,10 @@ export class ClosedError extends OutcomeError {
   readonly code = "CLOSED";
 }
 
-/** The call did not finish within `timeoutMs`. */
+/**
+ * The call did not finish within `timeoutMs`. If the client had no connection at that moment, `cause` is a
+ * ConnectionLossError. A client notices a server that has gone silent only after two thirds of the session timeout.
+ */
 export class TimeoutError extends OutcomeError {
   static override readonly name: string = "TimeoutError";
   readonly code = "TIMEOUT";

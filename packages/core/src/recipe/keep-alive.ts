@@ -79,7 +79,7 @@ export class EphemeralNode implements AsyncDisposable {
     };
     return withDeadline(
       { signal, timeoutMs },
-      { op: "keep", path },
+      { op: "keep", path, client },
       createNode,
       (node) => node.#keeper.close("undo"),
       cleanupTimeoutMs(client),
@@ -139,7 +139,9 @@ export class EphemeralNode implements AsyncDisposable {
     const closed = (): Error => new ClosedError(`set ${this.path}: the node is closed`, context);
     if (this.#keeper.state.value.kind === "closed") throw closed();
     const revision = this.#keeper.update(data);
-    const written = await withDeadline(options, context, ({ signal }) => this.#keeper.whenWritten(revision, signal));
+    const written = await withDeadline(options, { ...context, client: this.#keeper.client }, ({ signal }) =>
+      this.#keeper.whenWritten(revision, signal),
+    );
     if (written === undefined) throw closed();
     if (written.error !== undefined) throw written.error;
   }

@@ -74,7 +74,9 @@ export class Session extends ZnodeOperations {
   /** Resolves when the session is connected, immediately if it already is. Rejects if the session has ended. */
   whenConnected(options: CallOptions = {}): Promise<void> {
     const context: ErrorContext = { op: "whenConnected", options: callOptionNames, outcome: () => "not-applied" };
-    return withDeadline(options, context, ({ signal }) => this.#core.whenConnected({ signal }));
+    return withDeadline(options, { ...context, client: this.executor.client }, ({ signal }) =>
+      this.#core.whenConnected({ signal }),
+    );
   }
 }
 

@@ -198,7 +198,7 @@ export class Inspection implements AsyncDisposable {
     run: (inner: CallOptions) => Promise<T>,
   ): Promise<T> {
     const { signal, timeoutMs } = options;
-    return withDeadline({ signal, timeoutMs }, { op, path }, async (inner) => {
+    return withDeadline({ signal, timeoutMs }, { op, path, client: this.#client }, async (inner) => {
       checkOptions(options, names, { op, path });
       validatePath(path, op);
       if (!isWithin(path, this.path))

@@ -67,7 +67,8 @@ export function revokeContender(
   contender: Pick<LockContender, "path" | "fencingToken">,
   options: CallOptions = {},
 ): Promise<boolean> {
-  return withDeadline(options, { op: "revoke", path: contender.path, options: callOptionNames }, async (inner) => {
+  const context = { op: "revoke", path: contender.path, options: callOptionNames, client };
+  return withDeadline(options, context, async (inner) => {
     validatePath(contender.path, "revoke");
     return await quorumRead(client, contender.path, inner, () => requestRelease(client, contender, inner));
   });

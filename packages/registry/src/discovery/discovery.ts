@@ -1,4 +1,4 @@
-import type { Logger, RandomSource } from "@quorate/core";
+import type { Client, Logger, RandomSource } from "@quorate/core";
 import { callOptionNames, checkOptions, guarded } from "@quorate/core/internal";
 import type { CallOptions } from "@quorate/core/recipe";
 import { type EjectionPolicy, resolvedPolicy } from "../balancing/ejection.ts";
@@ -44,9 +44,12 @@ export interface ServiceSource {
   /** Resolves with a `Service` of any payload type. */
   discover(name: string, options?: ViewOptions): Promise<Pick<Service, "name" | "instances" | "close">>;
   services(options?: CallOptions): Promise<ServiceNames>;
+  /** The open services that have instances. They can be discovered again without a server. */
+  readonly discoveredNames?: readonly string[];
 }
 
 export interface DiscoveryOptions {
+  readonly client?: Client;
   readonly chroot: string | undefined;
   readonly logger: Logger;
   readonly random: RandomSource;
@@ -61,6 +64,10 @@ export class Discovery {
 
   constructor(options: DiscoveryOptions) {
     this.#options = options;
+  }
+
+  get names(): readonly string[] {
+    return [...this.#open].flatMap((open) => (open instanceof Service && open.instances.length > 0 ? open.name : []));
   }
 
   /** The caller checks the names of the options. */
@@ -85,7 +92,7 @@ export class Discovery {
     const policy = ejection === false ? undefined : resolvedPolicy(ejection);
     const context = { op: "discover", path };
     const { keepLastMs, warmUpMs, snapshot: settings } = checkAvailabilityOptions(options, context);
-    const { logger, random } = this.#options;
+    const { client, logger, random } = this.#options;
     const entries = new EntryDecoder<Payload>({
       decode,
       filter,
@@ -95,7 +102,7 @@ export class Discovery {
       keepLastMs === 0 ? undefined : new LastInstances(keepLastMs, (node) => instanceIn(entries.of(node)), isKeyedById);
     const snapshot =
       settings && new ViewSnapshot(settings, "service", path, this.#options, skipEmptySnapshot in options);
-    const shared = await openView({ open, last, snapshot, logger, signal, timeoutMs }, context);
+    const shared = await openView({ open, last, snapshot, logger, signal, timeoutMs }, { ...context, client });
     const service = new Service<Payload>({
       name,
       path,
@@ -107,6 +114,7 @@ export class Discovery {
       snapshot,
       random,
       logger,
+      client,
       onClose: (closed) => this.#open.delete(closed),
     });
     this.#open.add(service);
@@ -114,8 +122,8 @@ export class Discovery {
   }
 
   async #services(path: string, open: Layout<unknown>["open"], options: CallOptions): Promise<ServiceNames> {
-    const { logger } = this.#options;
-    const context = { op: "services", path };
+    const { client, logger } = this.#options;
+    const context = { op: "services", path, client };
     const { signal, timeoutMs } = options;
     const settings = (options as { readonly [namesSnapshot]?: SnapshotSettings })[namesSnapshot];
     const snapshot = settings && new ViewSnapshot(settings, "names", path, this.#options);

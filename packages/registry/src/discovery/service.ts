@@ -12,7 +12,7 @@ import {
   WaiterQueue,
   warningLimiter,
 } from "@quorate/core/internal";
-import { type CallOptions, withDeadline } from "@quorate/core/recipe";
+import { type CallOptions, type ErrorContext, withDeadline } from "@quorate/core/recipe";
 import { type CallOutcome, InstanceStats, isTimeout, type ResolvedEjectionPolicy } from "../balancing/ejection.ts";
 import { type Enabled, Picker, type PickOptions, pickOptions } from "../balancing/picker.ts";
 import type { Strategy } from "../balancing/strategies.ts";
@@ -45,6 +45,7 @@ export interface ServiceOptions<Payload> {
   readonly snapshot: ViewSnapshot | undefined;
   readonly random: RandomSource;
   readonly logger: Logger;
+  readonly client?: ErrorContext["client"];
   onClose(service: AsyncDisposable): void;
 }
 
@@ -235,7 +236,7 @@ export class Service<Payload = unknown> implements AsyncDisposable {
     checkOptions(options, waitOptions, context);
     const { atLeast = 1, signal, timeoutMs } = options;
     checkInteger("atLeast", atLeast, { min: 0 }, context);
-    const instances = await withDeadline({ signal, timeoutMs }, context, (inner) =>
+    const instances = await withDeadline({ signal, timeoutMs }, { ...context, client: this.#options.client }, (inner) =>
       this.#whenEnough(atLeast, inner.signal),
     );
     if (instances !== undefined) return instances;

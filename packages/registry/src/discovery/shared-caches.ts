@@ -75,7 +75,7 @@ export class SharedCaches {
       if (--ref.users === 0) await this.#drop(path, ref);
     };
     try {
-      return { cache: await withDeadline(options, context, () => ref.opening), release };
+      return { cache: await withDeadline(options, { ...context, client: this.#client }, () => ref.opening), release };
     } catch (error) {
       await release();
       throw error;

@@ -73,7 +73,9 @@ class ApplicationMapping {
   static async open(options: MappingContext, callOptions: CallOptions): Promise<SharedSource> {
     const mapping = new ApplicationMapping(options);
     try {
-      await withDeadline(callOptions, { op: "discover", path: options.path }, () => mapping.#load());
+      await withDeadline(callOptions, { op: "discover", path: options.path, client: options.client }, () =>
+        mapping.#load(),
+      );
     } catch (error) {
       await mapping.#close();
       throw error;

@@ -136,7 +136,7 @@ export class DubboRegistration implements AsyncDisposable {
     checkOptions(details, detailOptions, context);
     checkOptions(options, callOptionNames, context);
     const given = Object.fromEntries(Object.entries(details).filter(([, value]) => value !== undefined));
-    await withDeadline(options, context, ({ signal }) => this.#enqueue(given, signal));
+    await withDeadline(options, { ...context, client: this.#client }, ({ signal }) => this.#enqueue(given, signal));
   }
 
   /**

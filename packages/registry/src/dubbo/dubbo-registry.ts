@@ -159,6 +159,7 @@ export class DubboRegistry implements AsyncDisposable {
     this.#selector = selectorOf(options, {}, context);
     this.#caches = new SharedCaches(client);
     this.#discovery = new Discovery({
+      client,
       chroot: chrootOf(client),
       logger,
       random: guardedRandom(random, logger),
@@ -188,7 +189,7 @@ export class DubboRegistry implements AsyncDisposable {
     const register = (inner: CallOptions) => this.#register(options, path, inner);
     const discard = (late: DubboRegistration) => late.close();
     const open = (outer: CallOptions) =>
-      withDeadline(outer, context, register, discard, cleanupTimeoutMs(this.#client));
+      withDeadline(outer, { ...context, client: this.#client }, register, discard, cleanupTimeoutMs(this.#client));
     return this.#opening.run(options, context, open, discard);
   }
 

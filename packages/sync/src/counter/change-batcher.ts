@@ -114,7 +114,7 @@ export class ChangeBatcher {
     const outcome = (): "unknown" | "not-applied" => (pending?.isSent === true ? "unknown" : "not-applied");
     return withCallerSignal(
       callOptions,
-      { op, path, options: callOptionNames, outcome },
+      { op, path, options: callOptionNames, outcome, client: this.#options.client },
       (inner) =>
         new Promise<CounterChange>((resolve, reject) => {
           const removeListener = onAbort(inner.signal, () => this.#cancel(waiting));

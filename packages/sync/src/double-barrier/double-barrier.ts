@@ -119,7 +119,7 @@ export class DoubleBarrier {
     try {
       this.#inside = await withDeadline(
         options,
-        context,
+        { ...context, client: this.#barrier.client },
         async ({ signal }) => this.#withLease(await enter(this.#barrier, this.#former, signal)),
         ({ lease }) => lease.abandon(),
         cleanupTimeoutMs(this.#barrier.client),
@@ -176,7 +176,13 @@ export class DoubleBarrier {
       }
     };
     try {
-      return await withDeadline(options, context, leaving, undefined, cleanupTimeoutMs(this.#barrier.client));
+      return await withDeadline(
+        options,
+        { ...context, client: this.#barrier.client },
+        leaving,
+        undefined,
+        cleanupTimeoutMs(this.#barrier.client),
+      );
     } finally {
       // The signal had already aborted, or an option is invalid.
       if (!hasStarted) void this.#leaveAndLog(entered);

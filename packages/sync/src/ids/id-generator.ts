@@ -90,7 +90,7 @@ export class IdGenerator {
    *   AbortedError; ConnectionLossError, SessionExpiredError; NoAuthError; ClosedError
    */
   next(options: CallOptions = {}): Promise<bigint> {
-    return withCallerSignal(options, this.#context, (inner) => {
+    return withCallerSignal(options, { ...this.#context, client: this.#client }, (inner) => {
       if (this.#reset !== undefined) return Promise.reject(this.#reset);
       const id = this.#take();
       const result = id === undefined ? this.#wait(inner) : Promise.resolve(id);

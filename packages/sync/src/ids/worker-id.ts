@@ -71,7 +71,7 @@ export class WorkerId implements Lease {
     const request = { path, count, onSuspended: suspendedPolicy(options.onSuspended, context), logger: client.logger };
     const claimed = await withDeadline(
       options,
-      context,
+      { ...context, client },
       ({ signal }) =>
         retryAcrossSessions(client, signal, async (session) => {
           const result = await claimId({ ...request, session, signal });

@@ -70,15 +70,19 @@ export class FailedItems<Value> {
   async list(options: ListOptions = {}): Promise<FailedItem<Value>[]> {
     const path = this.#layout.failed;
     const limit = resolveLimit(options, { op: "list", path });
-    return withDeadline(options, { op: "list", path, options: listOptions }, async (callOptions) => {
-      const items = (await this.#items(callOptions)).slice(0, limit);
-      // The records are read first: a dead letter that exists afterwards still had its record.
-      const [details, read] = await Promise.all([
-        Promise.all(items.map((item) => readDetails(this.#client, detailsPath(this.#layout, item), callOptions))),
-        readItems(this.#client, path, items, this.#format, callOptions),
-      ]);
-      return read.flatMap((item, index) => (item ? { ...item, ...details[index] } : []));
-    });
+    return withDeadline(
+      options,
+      { op: "list", path, options: listOptions, client: this.#client },
+      async (callOptions) => {
+        const items = (await this.#items(callOptions)).slice(0, limit);
+        // The records are read first: a dead letter that exists afterwards still had its record.
+        const [details, read] = await Promise.all([
+          Promise.all(items.map((item) => readDetails(this.#client, detailsPath(this.#layout, item), callOptions))),
+          readItems(this.#client, path, items, this.#format, callOptions),
+        ]);
+        return read.flatMap((item, index) => (item ? { ...item, ...details[index] } : []));
+      },
+    );
   }
 
   /**
@@ -122,7 +126,8 @@ export class FailedItems<Value> {
   async delete(id: string, options: CallOptions = {}): Promise<void> {
     const item = this.#parseId(id, "delete");
     const path = this.#pathOf(item);
-    await withDeadline(options, { op: "delete", path, options: callOptionNames }, async (inner) => {
+    const context = { op: "delete", path, options: callOptionNames, client: this.#client };
+    await withDeadline(options, context, async (inner) => {
       if (id === item.name && recordToken(item) !== undefined) return void (await this.#deleteBatch([item], inner));
       const stat = await quorumRead(this.#client, path, inner, () => this.#client.exists(path, inner));
       if (stat === undefined || !identifies(id, item, stat)) return;
@@ -147,7 +152,8 @@ export class FailedItems<Value> {
     const path = this.#pathOf(item);
     let request: PutRequest | undefined;
     const outcome = (): "unknown" | "not-applied" => (request?.isSent === true ? "unknown" : "not-applied");
-    await withDeadline(callOptions, { op, path, options: callOptionNames, outcome }, async (inner) => {
+    const context = { op, path, options: callOptionNames, outcome, client: this.#client };
+    await withDeadline(callOptions, context, async (inner) => {
       const reading = quorumRead(this.#client, path, inner, () => this.#readForRetry(id, item, inner));
       request = await reading.catch((error: unknown) => Promise.reject(asNotApplied(error)));
       if (request === undefined) throw errorFromServer(ErrorCode.NO_NODE, { op, path });
@@ -180,16 +186,20 @@ export class FailedItems<Value> {
     const client = this.#client;
     const path = this.#layout.failed;
     let outcome: "unknown" | "not-applied" = "not-applied";
-    return withDeadline(options, { op, path, options: callOptionNames, outcome: () => outcome }, async (inner) => {
-      const items = await quorumRead(client, path, inner, () => this.#items(inner));
-      let count = 0;
-      for (let start = 0; start < items.length; start += batchItems) {
-        outcome = "unknown";
-        count += await handle(items.slice(start, start + batchItems), inner);
-      }
-      await this.#sweeper.sweep(client.session, "details");
-      return count;
-    });
+    return withDeadline(
+      options,
+      { op, path, options: callOptionNames, outcome: () => outcome, client: this.#client },
+      async (inner) => {
+        const items = await quorumRead(client, path, inner, () => this.#items(inner));
+        let count = 0;
+        for (let start = 0; start < items.length; start += batchItems) {
+          outcome = "unknown";
+          count += await handle(items.slice(start, start + batchItems), inner);
+        }
+        await this.#sweeper.sweep(client.session, "details");
+        return count;
+      },
+    );
   }
 
   /** Deletes the items in one transaction, or else one by one. Returns the number of items that it deleted. */

@@ -1,4 +1,5 @@
 import {
+  type Client,
   type Lease,
   type LeaseTransaction,
   type Logger,
@@ -109,6 +110,7 @@ export interface QueueItem<Value> extends Lease {
 }
 
 export interface LeasedItemOptions<Value> {
+  readonly client?: Client;
   readonly read: ReadItem;
   readonly claim: Claim;
   readonly value: Value;
@@ -334,8 +336,8 @@ export class LeasedItem<Value> implements QueueItem<Value> {
   }
 
   #complete(op: string, callOptions: CallOptions, write: (signal?: AbortSignal) => Promise<Completion>): Promise<void> {
-    const { queue, claim, onEnd } = this.#options;
-    const call = withDeadline(callOptions, { op, path: queue }, async ({ signal }) => {
+    const { client, queue, claim, onEnd } = this.#options;
+    const call = withDeadline(callOptions, { op, path: queue, client }, async ({ signal }) => {
       await this.#lease.endBy(async () => {
         const completion = await write(signal);
         if (completion.kind === "applied") return;

@@ -247,15 +247,19 @@ export class Queue<Value = unknown, Input = Value> {
 
   /** The number of items in each state. Lists the whole queue. */
   stats(options: CallOptions = {}): Promise<QueueStats> {
-    return withDeadline(options, { op: "stats", path: this.path, options: callOptionNames }, (inner) =>
-      countItems(this.#client, this.#layout, inner).then(({ stats }) => stats),
+    return withDeadline(
+      options,
+      { op: "stats", path: this.path, options: callOptionNames, client: this.#client },
+      (inner) => countItems(this.#client, this.#layout, inner).then(({ stats }) => stats),
     );
   }
 
   /** Like `stats()`, with the counts that show whether the queue is stalled. Costs one more request. */
   progress(options: CallOptions = {}): Promise<QueueProgress> {
-    return withDeadline(options, { op: "progress", path: this.path, options: callOptionNames }, (inner) =>
-      readProgress(this.#client, this.#layout, inner),
+    return withDeadline(
+      options,
+      { op: "progress", path: this.path, options: callOptionNames, client: this.#client },
+      (inner) => readProgress(this.#client, this.#layout, inner),
     );
   }
 
@@ -268,7 +272,7 @@ export class Queue<Value = unknown, Input = Value> {
   async list(options: ListOptions = {}): Promise<ListedItem<Value>[]> {
     const context = { op: "list", path: this.path };
     const limit = resolveLimit(options, context);
-    return withDeadline(options, { ...context, options: listOptions }, (callOptions) =>
+    return withDeadline(options, { ...context, options: listOptions, client: this.#client }, (callOptions) =>
       listItems(this.#client, this.#layout, this.#clock, this.#format, limit, callOptions),
     );
   }
@@ -291,14 +295,19 @@ export class Queue<Value = unknown, Input = Value> {
     }
     const request = { items: [] as PutItem[], key, isSent: false };
     const outcome = (): "unknown" | "not-applied" => (request.isSent ? "unknown" : "not-applied");
-    const added = await withCallerSignal(options, { ...context, options: putOptions, outcome }, async ({ signal }) => {
-      if (values.length === 0) return false;
-      // The request takes its position now, however long the codec and the schema take.
-      const encode = async (): Promise<void> => {
-        for (const value of values) request.items.push({ priority, delayMs, data: await this.#encode(value, context) });
-      };
-      return await this.#producer.put(request, signal, encode());
-    });
+    const added = await withCallerSignal(
+      options,
+      { ...context, options: putOptions, outcome, client: this.#client },
+      async ({ signal }) => {
+        if (values.length === 0) return false;
+        // The request takes its position now, however long the codec and the schema take.
+        const encode = async (): Promise<void> => {
+          for (const value of values)
+            request.items.push({ priority, delayMs, data: await this.#encode(value, context) });
+        };
+        return await this.#producer.put(request, signal, encode());
+      },
+    );
     return key === undefined ? undefined : { added };
   }
 
@@ -346,7 +355,7 @@ export class Queue<Value = unknown, Input = Value> {
   ): Promise<LeasedItem<Value>> {
     return withDeadline<LeasedItem<Value>>(
       callOptions,
-      { op, path: this.path, options: callOptionNames },
+      { op, path: this.path, options: callOptionNames, client: this.#client },
       ({ signal }) => wait(signal),
       (item) => item[Symbol.asyncDispose](),
       cleanupTimeoutMs(this.#client),

@@ -59,7 +59,7 @@ export class NodeKeeper {
   #written: RevisionResult = { revision: 0 };
   /** Callers waiting for a write, with their revisions in ascending order. */
   readonly #writers = new Map<(outcome: RevisionResult | undefined) => void, number>();
-  readonly #client: Client;
+  readonly client: Client;
   readonly #creation: Creation;
   readonly #gate: HealthGate | undefined;
   readonly #adapter: DataAdapter | undefined;
@@ -100,7 +100,7 @@ export class NodeKeeper {
     health?: HealthHistory,
   ) {
     this.#adapter = adapter;
-    this.#client = client;
+    this.client = client;
     this.#creation = creation;
     this.#ownership = new Ownership(
       creation,
@@ -194,7 +194,7 @@ export class NodeKeeper {
     while (!done.aborted && timeLeftMs() > 0) await pause(timeLeftMs(), done, session?.signal);
     await pause(nextSessionWaitMs, done, isEphemeral && this.#mayExist ? session?.signal : undefined);
     if (!done.aborted && !isEphemeral && this.#mayExist && this.#disposal !== "leave") {
-      routine(this.#client.logger).warn(
+      routine(this.client.logger).warn(
         `${withoutQuery(this.#creation.path)} is not deleted yet; the client deletes it when it reconnects`,
       );
     }
@@ -213,9 +213,9 @@ export class NodeKeeper {
 
   async #run(): Promise<void> {
     const { signal } = this.#stop;
-    while (!signal.aborted && peekState(this.#client) !== "closed") {
+    while (!signal.aborted && peekState(this.client) !== "closed") {
       try {
-        const session = await this.#client.whenConnected({ signal });
+        const session = await this.client.whenConnected({ signal });
         await this.#runSession(session);
       } catch (error) {
         await this.#handleError(error as Error);
@@ -318,7 +318,7 @@ export class NodeKeeper {
     this.#ownership.wrote(stat);
     if (result.unmarked !== undefined) {
       const message = `cannot mark the takeover of ${withoutQuery(path)}: an older process that is still running may overwrite it`;
-      this.#client.logger.warn(message, { error: result.unmarked });
+      this.client.logger.warn(message, { error: result.unmarked });
     }
     // An adopted node may hold older data.
     this.#isTouchDue = result.isAdopted || stored.isOutdated;
@@ -341,7 +341,7 @@ export class NodeKeeper {
 
   #yield(): void {
     if (!this.#isSuperseded) {
-      this.#client.logger.warn(
+      this.client.logger.warn(
         `a newer process has taken over ${withoutQuery(this.#creation.path)}; waiting until its znode is deleted`,
       );
     }
@@ -357,7 +357,7 @@ export class NodeKeeper {
     if (this.#unreadableSince === undefined) {
       this.#unreadableSince = timers.performance.now();
       const { path } = this.#creation;
-      this.#client.logger.warn(
+      this.client.logger.warn(
         `cannot create ${withoutQuery(path)}: a znode exists there and the client has no read permission; waiting until it is deleted`,
       );
     }
@@ -473,7 +473,7 @@ export class NodeKeeper {
   async #removeOnClose(): Promise<void> {
     const session = this.#session;
     if (session === undefined || !this.#mayExist) return;
-    const client = this.#client;
+    const client = this.client;
     const { isEphemeral } = this.#ownership;
     try {
       await (isEphemeral
@@ -486,7 +486,7 @@ export class NodeKeeper {
   }
 
   async #handleError(error: Error): Promise<void> {
-    const { logger } = this.#client;
+    const { logger } = this.client;
     if (error instanceof SessionExpiredError || error instanceof ClosedError) return this.#sessionEnded();
     if (this.#stop.signal.aborted) return;
     const { path } = this.#creation;

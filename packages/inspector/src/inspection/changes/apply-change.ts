@@ -123,7 +123,7 @@ async function askToHandOver(
       ? new ChangeRefusedError(`${path} is not the current holder of a mutex`, { op: "ask-to-hand-over", path })
       : conflict("ask-to-hand-over", path, "this holder no longer holds the lock");
   if (holder === undefined || (shown !== undefined && !isSameParticipant(holder, shown))) throw notHeld();
-  await withDeadline(options, { op: "ask-to-hand-over", path }, async (inner) => {
+  await withDeadline(options, { op: "ask-to-hand-over", path, client }, async (inner) => {
     // The model may lag, and the path may belong to another contender by now.
     const stat = holder.unreadable === true ? undefined : await client.exists(path, inner);
     const isOther =
@@ -145,7 +145,7 @@ function setEnabled(
   options: CallOptions,
 ): Promise<void> {
   const context = { op: "set-enabled", path };
-  return withDeadline(options, context, async (inner) => {
+  return withDeadline(options, { ...context, client }, async (inner) => {
     let expected = shown;
     for (let failures = 0; failures < maxAttempts; failures++) {
       const base = await readNewest(client, path, inner);

@@ -113,7 +113,7 @@ function withConfig<T>(
   options: CallOptions,
   use: (config: ConfigWatcher<string>, inner: CallOptions) => Promise<T>,
 ): Promise<T> {
-  return withDeadline(options, { op, path }, async (inner) => {
+  return withDeadline(options, { op, path, client }, async (inner) => {
     const head = historyPathOf(path);
     const entries = tree.children(head).map((name) => tree.get(joinPath(head, name))?.stat.dataLength ?? 0);
     if (entries.reduce((sum, length) => sum + length, 0) > maxBytes) {
