@@ -20,8 +20,8 @@ import type { ServiceNames } from "./discovery/service-names.ts";
 import { SharedCaches } from "./discovery/shared-caches.ts";
 import { decodeInstance, type PayloadSchema } from "./entry/entry.ts";
 import type { InvalidEntry } from "./entry/entry-decoder.ts";
+import { localAddress } from "./registration/address.ts";
 import {
-  localAddress,
   newInstance,
   pathOf,
   type RegisterOptions,
@@ -219,8 +219,8 @@ export class ServiceRegistry<Payload = unknown, Input = never> implements AsyncD
   }
 
   /** @internal */
-  get discoveredNames(): readonly string[] {
-    return this.#discovery.names;
+  hasDiscovered(name: string): boolean {
+    return this.#discovery.has(name);
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -31,6 +31,7 @@ export function parseConnectString(
 ): ConnectString {
   const text = Array.isArray(servers) ? joinServers(servers, op) : servers;
   if (typeof text !== "string" || text.trim() === "") throw noServer(text, op);
+  if (quote.test(text.trim().charAt(0))) throw quoted(text, op);
   const [scheme] = /^\s*[a-z][a-z\d+.-]*:\/\//i.exec(text) ?? [];
   if (scheme !== undefined) {
     if (serviceScheme.test(text)) return parseService(text.trim().replace(serviceScheme, ""), op);
@@ -44,6 +45,24 @@ export function parseConnectString(
     servers: parts.map((part) => parseServer(part.replace(pathPart, ""), op)),
     chroot: path === "" ? "" : parseChroot(path, op),
   };
+}
+
+const quote = /["'`‘’“”]/;
+
+/** Stripping the quotes would move a program that has run with them to another chroot, away from its old processes. */
+function quoted(text: string, op: string): InvalidArgumentError {
+  const path = pathPart.exec(text.trim().split(",").at(-1) ?? "")?.[0] ?? "";
+  const where = text.includes("@") ? "a chroot that ends with the closing quote" : describeValue(path);
+  const advice = quote.test(path)
+    ? `. If it was in use, its znodes are under ${where}: to keep using them, remove only the opening quote`
+    : "";
+  return new InvalidArgumentError(`the connect string must not start with a quote; remove the quotes${advice}`, { op });
+}
+
+/** A quote or a space in a chroot is valid, but usually comes from a file of settings. Undefined if there is none. */
+export function chrootWarning(chroot: string): string | undefined {
+  if (!quote.test(chroot) && !/\s/.test(chroot)) return undefined;
+  return `the chroot ${chroot.includes("@") ? "" : `${describeValue(chroot)} `}has a quote or a space, which is part of its name`;
 }
 
 function joinServers(servers: readonly unknown[], op: string): string {

@@ -3,7 +3,7 @@ import { type ConnectAttempt, ConnectError, InvalidArgumentError } from "../erro
 import { messageOf } from "../runtime/realm.ts";
 import { holdRealTime } from "../time/timers.ts";
 import { Client } from "./client.ts";
-import { parseConnectString } from "./connect-string.ts";
+import { chrootWarning, parseConnectString } from "./connect-string.ts";
 import { type ConnectOptions, resolveOptions } from "./options.ts";
 
 /**
@@ -37,6 +37,8 @@ import { type ConnectOptions, resolveOptions } from "./options.ts";
 export async function connect(servers: string | readonly string[], options: ConnectOptions = {}): Promise<Client> {
   const target = parseConnectString(servers);
   const resolved = resolveOptions(options);
+  const warning = chrootWarning(target.chroot);
+  if (warning !== undefined) resolved.logger.warn(warning);
   const callOptions = { signal: options.signal, timeoutMs: resolved.connectTimeoutMs };
   const opened: { client?: Client } = {};
   const releaseRealTime = resolved.driver.isRealTime === true ? holdRealTime() : () => {};

@@ -171,3 +171,27 @@ it("formatServer() returns host:port, with brackets around an IPv6 host", () => 
 it("parseConnectString() reads an array as its entries joined by commas", () => {
   expect(parseConnectString(["a:1", "[::1]:2", "c/app"])).toEqual(parseConnectString("a:1,[::1]:2,c/app"));
 });
+
+describe("a connect string that starts with a quote", () => {
+  it.each([
+    ['"a:2181,b:2181/app"', String.raw`"/app\""`],
+    [" 'a,b/app'\r", `"/app'"`],
+    ["“a,b/app”", '"/app”"'],
+  ])("is rejected with the chroot that %s has used", (text, chroot) => {
+    expect(errorOf(text).message).toContain(
+      `its znodes are under ${chroot}: to keep using them, remove only the opening`,
+    );
+  });
+
+  it("is rejected without advice on znodes if it has no chroot", () => {
+    expect(errorOf('"a,b"').message).toBe("the connect string must not start with a quote; remove the quotes");
+  });
+
+  it("is rejected without showing a password", () => {
+    expect(errorOf('"a,me/secret@b"').message).not.toContain("secret");
+  });
+
+  it("keeps its chroot once the opening quote is removed", () => {
+    expect(parseConnectString('a:2181,b:2181/app"').chroot).toBe('/app"');
+  });
+});

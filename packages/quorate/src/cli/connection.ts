@@ -50,8 +50,9 @@ export async function openClient(
   const { connect } = await import("@quorate/core");
   const connecting = connect(options.connect, { ...(await connectOptionsOf(options)), ...extra, signal });
   const client = await out.progress(`connecting to ${options.connect}`, connecting);
-  const warning = marginWarning("--session-margin", client.session.negotiatedTimeoutMs, options.sessionMargin);
-  if (warning !== undefined) out.warn(warning);
+  const { chrootOf, chrootWarning } = await import("@quorate/core/internal");
+  const margin = marginWarning("--session-margin", client.session.negotiatedTimeoutMs, options.sessionMargin);
+  for (const warning of [margin, chrootWarning(chrootOf(client) ?? "")]) if (warning !== undefined) out.warn(warning);
   return client;
 }
 

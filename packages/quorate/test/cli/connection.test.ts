@@ -38,3 +38,9 @@ test("withClient() closes the client after success and after failure", async () 
     await Promise.all(used.map((client) => client.close()));
   }
 });
+
+test("a command warns of a quote in the chroot", async () => {
+  await using server = await EmbeddedServer.start();
+  const { stderr } = await new Call(["get", "/a"], { connectString: `${server.connectString}/app'` }).result;
+  expect(stderr).toContain(`warning: the chroot "/app'" has a quote or a space`);
+});

@@ -44,8 +44,12 @@ export interface ServiceSource {
   /** Resolves with a `Service` of any payload type. */
   discover(name: string, options?: ViewOptions): Promise<Pick<Service, "name" | "instances" | "close">>;
   services(options?: CallOptions): Promise<ServiceNames>;
-  /** The open services that have instances. They can be discovered again without a server. */
-  readonly discoveredNames?: readonly string[];
+  /**
+   * Whether a view of exactly this name is open and has instances. It can then be discovered again without a server.
+   *
+   * @internal
+   */
+  hasDiscovered?(name: string): boolean;
 }
 
 export interface DiscoveryOptions {
@@ -66,8 +70,8 @@ export class Discovery {
     this.#options = options;
   }
 
-  get names(): readonly string[] {
-    return [...this.#open].flatMap((open) => (open instanceof Service && open.instances.length > 0 ? open.name : []));
+  has(name: string): boolean {
+    return [...this.#open].some((open) => open instanceof Service && open.name === name && open.instances.length > 0);
   }
 
   /** The caller checks the names of the options. */

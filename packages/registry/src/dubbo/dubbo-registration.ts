@@ -14,8 +14,8 @@ import {
 } from "@quorate/core/internal";
 import { type CallOptions, EphemeralNode, withDeadline } from "@quorate/core/recipe";
 import type { ServiceInstance } from "../entry/service-instance.ts";
+import { localAddress } from "../registration/address.ts";
 import { disabledIfDraining, untilDisabled } from "../registration/draining.ts";
-import { localAddress } from "../registration/registration.ts";
 import { type DubboPayload, providerOf } from "./provider.ts";
 import { encodeUrl, type ProviderDetails, type ProviderOptions, providerUrl } from "./provider-url.ts";
 

@@ -31,8 +31,9 @@ import type { Service } from "../discovery/service.ts";
 import type { ServiceNames } from "../discovery/service-names.ts";
 import { SharedCaches } from "../discovery/shared-caches.ts";
 import type { InvalidEntry } from "../entry/entry-decoder.ts";
+import { localAddress, warnIfUnusable } from "../registration/address.ts";
 import { disabledIfDraining } from "../registration/draining.ts";
-import { localAddress, pathOf } from "../registration/registration.ts";
+import { pathOf } from "../registration/registration.ts";
 import { type DubboApplicationPayload, decodeApplication, withProtocol } from "./application.ts";
 import { mappingLayout } from "./application-mapping.ts";
 import { type DubboRegisterOptions, DubboRegistration, providerEntry } from "./dubbo-registration.ts";
@@ -300,6 +301,7 @@ export class DubboRegistry implements AsyncDisposable {
     const timestamp = wallClockMs();
     const currentEntry = () => providerEntry(disabledIfDraining(client, provider), directory, timestamp, "register");
     const { id } = currentEntry().instance;
+    warnIfUnusable(client, options.name, address);
     // A registration keeps its key when its default address changes.
     if (Array.from(this.#registrations).some(([key, each]) => (each?.instance.id ?? key) === id)) {
       const message = `${id} is already registered through this registry: call update() to change it, or close it first`;

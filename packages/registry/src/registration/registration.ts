@@ -1,4 +1,3 @@
-import { networkInterfaces } from "node:os";
 import { type Acl, type Client, InvalidArgumentError } from "@quorate/core";
 import {
   callOptionNames,
@@ -23,6 +22,7 @@ import { type PayloadSchema, validPayload } from "../entry/entry.ts";
 import { isDubboPayload } from "../entry/java-payload.ts";
 import { type ServiceInstance, type ServiceType, serviceTypes, type UriSpec } from "../entry/service-instance.ts";
 import { parseUriSpec } from "../entry/uri.ts";
+import { localAddress, warnIfUnusable } from "./address.ts";
 import { disabledIfDraining, untilDisabled } from "./draining.ts";
 import { DubboGuard } from "./dubbo-guard.ts";
 import { EntryAdapter, type Registered } from "./entry-adapter.ts";
@@ -77,6 +77,7 @@ export class Registration<Payload = unknown, Input = never> implements AsyncDisp
   ): Promise<Registration<Payload>> {
     const { acl, healthCheck, signal, timeoutMs, springCloud } = options;
     const instance = disabledIfDraining(client, requested);
+    warnIfUnusable(client, instance.name, instance.address);
     const guard = isDubboPayload(instance.payload) ? undefined : new DubboGuard(client, instance.path);
     let registration: Registration<Payload> | undefined;
     const beforeCreate = (): void => {
@@ -172,6 +173,7 @@ export class Registration<Payload = unknown, Input = never> implements AsyncDisp
       const message = "payload must keep Dubbo's @class, because Dubbo's Java consumers fail on any other entry";
       throw new InvalidArgumentError(message, { op: "update", path: before.path });
     }
+    if (changed.address !== before.address) warnIfUnusable(this.#client, changed.name, changed.address);
     // `{ ...registration.instance, payload }` must not undo an operator's drain that has not been read yet.
     const keepsEnabled = details.enabled === undefined || ("id" in details && changed.enabled && enabled);
     const hasDefaultAddress = this.#registered.hasDefaultAddress && details.address === undefined;
@@ -227,7 +229,8 @@ export class Registration<Payload = unknown, Input = never> implements AsyncDisp
 export interface InstanceDetails<Payload = unknown> {
   /**
    * A host name or IP address. Default: the address of the interface that reaches the ensemble, with a warning if that
-   * is loopback. The default is determined again whenever the entry is recreated.
+   * is loopback. The default is determined again whenever the entry is recreated. A wildcard such as `::`, a URL, or a
+   * string with a port is registered as it is, with a warning.
    */
   readonly address?: string | undefined;
   /** From 1 to 65535. */
@@ -374,34 +377,4 @@ function parsed(text: string, context: { readonly op: string; readonly path: str
   } catch (cause) {
     throw new InvalidArgumentError("uriSpec has an unclosed brace", { ...context, cause });
   }
-}
-
-const mapped = /^::ffff:(?=\d+\.)/i;
-const loopback = /^(?:127\.|::1$)/;
-
-/**
- * The default address to register: that of the interface that reaches the ensemble. If the driver does not report it,
- * this is the first non-loopback address, as in Curator. A tunnel, a proxy or a local server can make the result a
- * loopback address. That only logs a warning, because only the application knows where it listens.
- *
- * @param previous the last result, which stays unless the driver reports another address
- */
-export function localAddress({ localAddress: towardsServer, logger }: Client, previous?: string): string {
-  if (previous !== undefined && (towardsServer === undefined || towardsServer.replace(mapped, "") === previous)) {
-    return previous;
-  }
-  const external = externalAddress();
-  const address = towardsServer?.replace(mapped, "") ?? external ?? "127.0.0.1";
-  if (loopback.test(address)) {
-    const other = external === undefined ? "" : `, such as ${external}`;
-    logger.warn(`registering ${address}, which other machines cannot reach: set the "address" option${other}`);
-  }
-  return address;
-}
-
-function externalAddress(): string | undefined {
-  const external = Object.values(networkInterfaces())
-    .flat()
-    .filter((info) => info !== undefined && !info.internal);
-  return (external.find((info) => info?.family === "IPv4") ?? external[0])?.address;
 }

@@ -1,4 +1,4 @@
-import { ClosedError, type Logger, NoAuthError } from "@quorate/core";
+import { ClosedError, type Logger, NoAuthError, TimeoutError } from "@quorate/core";
 import { inBackground, invalidArgument } from "@quorate/core/internal";
 import type { CallOptions } from "@quorate/core/recipe";
 import { checkStrategy } from "../balancing/strategies.ts";
@@ -106,7 +106,7 @@ export class ServiceHosts {
       return Promise.reject(new ClosedError("the dispatcher was closed", { op: "dispatch" }));
     const given = this.#given.get(host);
     if (given !== undefined) return this.#views.of(given, hold);
-    if (this.#names === undefined) return this.#open().then(() => this.at(host, hold));
+    if (this.#names === undefined) return this.#beforeNames(host, hold);
     return this.#among(this.#names.at(host), host, hold);
   }
 
@@ -116,6 +116,25 @@ export class ServiceHosts {
     const closingViews = this.#views.close();
     await this.#opening?.catch(() => undefined);
     await Promise.all([this.#names?.close(), closingViews]);
+  }
+
+  /**
+   * A service that the process has discovered under exactly this name does not wait for the list of names, which needs a
+   * server. A name in another case must wait: the list may have a better match.
+   */
+  async #beforeNames(host: string, hold: ViewHold): Promise<Service> {
+    const opening = this.#open();
+    opening.catch(() => {});
+    const name = host.slice(0, host.length - this.#suffix.length);
+    if (this.#registry.hasDiscovered?.(name) === true) return this.#views.of(name, hold);
+    try {
+      await opening;
+    } catch (error) {
+      if (!(error instanceof TimeoutError)) throw error;
+      const { op, path, outcome, cause } = error;
+      throw new TimeoutError(`cannot find the service ${name}: ${error.message}`, { op, path, outcome, cause });
+    }
+    return this.at(host, hold);
   }
 
   #forget(name: string): void {
