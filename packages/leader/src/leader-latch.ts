@@ -192,20 +192,14 @@ export class LeaderLatch {
 
   /** Returns the leader after a plain `sync()`, or undefined if there are no participants. */
   leader(options: CallOptions = {}): Promise<Leader | undefined> {
-    return withDeadline(
-      options,
-      { op: "leader", path: this.path, options: callOptionNames, client: this.#client },
-      (inner) => readLeader(this.#client, this.#queue, inner),
-    );
+    const context = { op: "leader", path: this.path, options: callOptionNames, client: this.#client };
+    return withDeadline(options, context, (inner) => readLeader(this.#client, this.#queue, inner));
   }
 
   /** Returns all participants in queue order, starting with the leader. */
   participants(options: CallOptions = {}): Promise<Participant[]> {
-    return withDeadline(
-      options,
-      { op: "participants", path: this.path, options: callOptionNames, client: this.#client },
-      (inner) => readParticipants(this.#client, this.#queue, inner),
-    );
+    const context = { op: "participants", path: this.path, options: callOptionNames, client: this.#client };
+    return withDeadline(options, context, (inner) => readParticipants(this.#client, this.#queue, inner));
   }
 
   /**

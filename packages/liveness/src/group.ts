@@ -59,17 +59,14 @@ export class Group {
    * @throws NoAuthError without read permission for the group's znode; TimeoutError; AbortedError; ClosedError
    */
   members(options: CallOptions = {}): Promise<Member[]> {
-    return withDeadline(
-      options,
-      { op: "members", path: this.path, options: callOptionNames, client: this.#client },
-      async (inner) => {
-        // The connected server may lag behind: without this, the list might miss a member that just joined.
-        await this.#client.sync(this.path, inner);
-        const names = (await ignoreNoNode(this.#client.children(this.path, inner))) ?? [];
-        const members = await Promise.all(names.map((id) => this.#member(id, inner)));
-        return members.filter((member) => member !== undefined).sort(bySeniority);
-      },
-    );
+    const context = { op: "members", path: this.path, options: callOptionNames, client: this.#client };
+    return withDeadline(options, context, async (inner) => {
+      // The connected server may lag behind: without this, the list might miss a member that just joined.
+      await this.#client.sync(this.path, inner);
+      const names = (await ignoreNoNode(this.#client.children(this.path, inner))) ?? [];
+      const members = await Promise.all(names.map((id) => this.#member(id, inner)));
+      return members.filter((member) => member !== undefined).sort(bySeniority);
+    });
   }
 
   /**

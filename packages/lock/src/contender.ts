@@ -61,14 +61,11 @@ export function contenderData(id: string = defaultContenderId()): string {
 
 /** Reads all contenders in queue order. Omits contenders that are deleted during the read. */
 export function readContenders(client: Client, queue: WaitQueue, options: CallOptions): Promise<LockContender[]> {
-  return withDeadline(
-    options,
-    { op: "queue", path: queue.directory, options: callOptionNames, client },
-    async (inner) => {
-      const found = (await readNames(client, queue, inner)).map((name) => readContender(client, queue, name, inner));
-      return (await Promise.all(found)).filter((contender) => contender !== undefined);
-    },
-  );
+  const context = { op: "queue", path: queue.directory, options: callOptionNames, client };
+  return withDeadline(options, context, async (inner) => {
+    const found = (await readNames(client, queue, inner)).map((name) => readContender(client, queue, name, inner));
+    return (await Promise.all(found)).filter((contender) => contender !== undefined);
+  });
 }
 
 /** Reads the first contender, or returns undefined if the queue is empty. */
@@ -154,9 +151,7 @@ export async function describeHolder(
 ): Promise<{ readonly text: string; readonly isOwn: boolean } | undefined> {
   const descriptions = queues.map(async (queue) => {
     const context = { op: "holder", path: queue.directory };
-    const holder = await withDeadline({ timeoutMs }, { ...context, client }, () =>
-      sharedHolderLookup(client, queue, timeoutMs),
-    );
+    const holder = await withDeadline({ timeoutMs }, context, () => sharedHolderLookup(client, queue, timeoutMs));
     if (holder === undefined) return undefined;
     const text = `${queue.directory} is held by ${describeContender(holder)}`;
     return { text, isOwn: holder.sessionId === client.session.id };

@@ -104,16 +104,13 @@ export abstract class Lock<Options extends CallOptions = CallOptions, Held exten
    *   InvalidArgumentError; ServerError such as NoAuthError; ClosedError
    */
   acquire(options: Options = {} as Options): Promise<Held> {
-    const context = { op: "acquire", path: this.path, options: this.#optionNames };
+    const context = { op: "acquire", path: this.path, options: this.#optionNames, client: this.client };
     const cleanupMs = cleanupTimeoutMs(this.client);
     const timeoutMs = options?.timeoutMs;
     const extension = timeoutMs === undefined ? undefined : new TimeoutExtension();
     const take = ({ signal }: CallOptions): Promise<Held> => this.take(options, signal, extension);
     const wait = (): Promise<Held> =>
-      this.#nameHolderOnTimeout(
-        withDeadline(options, { ...context, client: this.client }, take, discard, cleanupMs, extension),
-        timeoutMs,
-      );
+      this.#nameHolderOnTimeout(withDeadline(options, context, take, discard, cleanupMs, extension), timeoutMs);
     if (!waitChannel.hasSubscribers) return wait();
     return traced(waitChannel, { ...this.resource, client: this.client } satisfies WaitTrace, wait);
   }
@@ -126,15 +123,9 @@ export abstract class Lock<Options extends CallOptions = CallOptions, Held exten
    * @throws the errors of `acquire()`; SessionExpiredError if the session expires during the call
    */
   tryAcquire(options: Options = {} as Options): Promise<Held | undefined> {
-    const context = { op: "tryAcquire", path: this.path, options: this.#optionNames };
+    const context = { op: "tryAcquire", path: this.path, options: this.#optionNames, client: this.client };
     const cleanupMs = cleanupTimeoutMs(this.client);
-    return withDeadline(
-      options,
-      { ...context, client: this.client },
-      ({ signal }) => this.tryTake(options, signal),
-      discard,
-      cleanupMs,
-    );
+    return withDeadline(options, context, ({ signal }) => this.tryTake(options, signal), discard, cleanupMs);
   }
 
   /**

@@ -104,11 +104,8 @@ export class Mutex extends Lock<AcquireOptions> {
 
   /** Returns the holder according to the connected server, or undefined if the lock is free. */
   holder(options: CallOptions = {}): Promise<LockContender | undefined> {
-    return withDeadline(
-      options,
-      { op: "holder", path: this.path, options: callOptionNames, client: this.client },
-      (inner) => readFirstContender(this.client, this.#queue, inner),
-    );
+    const context = { op: "holder", path: this.path, options: callOptionNames, client: this.client };
+    return withDeadline(options, context, (inner) => readFirstContender(this.client, this.#queue, inner));
   }
 
   /** Returns the waiting contenders in order, without the holder. It reads each contender's znode. */
@@ -124,11 +121,8 @@ export class Mutex extends Lock<AcquireOptions> {
    * @returns false if the lock has no holder
    */
   revoke(options: CallOptions = {}): Promise<boolean> {
-    return withDeadline(
-      options,
-      { op: "revoke", path: this.path, options: callOptionNames, client: this.client },
-      (inner) => revokeHolder(this.client, this.#queue, inner),
-    );
+    const context = { op: "revoke", path: this.path, options: callOptionNames, client: this.client };
+    return withDeadline(options, context, (inner) => revokeHolder(this.client, this.#queue, inner));
   }
 
   protected override take(

@@ -90,16 +90,13 @@ export class Barrier {
 
   /** Whether the barrier is set, read after a quorum sync. */
   isSet(options: CallOptions = {}): Promise<boolean> {
-    return withDeadline(
-      options,
-      { op: "isSet", path: this.path, options: callOptionNames, client: this.#client },
-      async (inner) => {
-        const stat = await quorumRead(this.#client, this.path, inner, () =>
-          catchNoAuth(this.#client.exists(this.path, inner)),
-        );
-        return stat !== undefined;
-      },
-    );
+    const context = { op: "isSet", path: this.path, options: callOptionNames, client: this.#client };
+    return withDeadline(options, context, async (inner) => {
+      const stat = await quorumRead(this.#client, this.path, inner, () =>
+        catchNoAuth(this.#client.exists(this.path, inner)),
+      );
+      return stat !== undefined;
+    });
   }
 
   /**
@@ -110,8 +107,8 @@ export class Barrier {
    * @throws TimeoutError, AbortedError; ServerError; ClosedError
    */
   async wait(options: CallOptions = {}): Promise<void> {
-    const context = { op: "wait", path: this.path, options: callOptionNames };
-    await withCallerSignal(options, { ...context, client: this.#client }, ({ signal }) => this.#removal.join(signal));
+    const context = { op: "wait", path: this.path, options: callOptionNames, client: this.#client };
+    await withCallerSignal(options, context, ({ signal }) => this.#removal.join(signal));
   }
 
   #untilRemoved(inner: CallOptions): Promise<boolean> {

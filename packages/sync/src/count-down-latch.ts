@@ -121,13 +121,10 @@ export class CountDownLatch {
    * @throws CountMismatchError; TimeoutError, AbortedError; ConnectionLossError; ServerError; ClosedError
    */
   count(options: CallOptions = {}): Promise<number> {
-    return withDeadline(
-      options,
-      { op: "count", path: this.path, options: callOptionNames, client: this.#client },
-      async (inner) => {
-        return (await this.#newestState(inner)).count;
-      },
-    );
+    const context = { op: "count", path: this.path, options: callOptionNames, client: this.#client };
+    return withDeadline(options, context, async (inner) => {
+      return (await this.#newestState(inner)).count;
+    });
   }
 
   /**
@@ -172,11 +169,8 @@ export class CountDownLatch {
    * @throws CountMismatchError; TimeoutError, AbortedError; ServerError; ClosedError
    */
   async wait(options: CallOptions = {}): Promise<void> {
-    await withCallerSignal(
-      options,
-      { op: "wait", path: this.path, options: callOptionNames, client: this.#client },
-      ({ signal }) => this.#opening.join(signal),
-    );
+    const context = { op: "wait", path: this.path, options: callOptionNames, client: this.#client };
+    await withCallerSignal(options, context, ({ signal }) => this.#opening.join(signal));
   }
 
   /**
@@ -188,11 +182,9 @@ export class CountDownLatch {
    *   `wait()`
    */
   async reset(options: CallOptions = {}): Promise<void> {
-    const context = { op: "reset", path: this.path, options: callOptionNames };
+    const context = { op: "reset", path: this.path, options: callOptionNames, client: this.#client };
     requireCapability(this.#client, "transactions", context);
-    await withDeadline(options, { ...context, client: this.#client }, (inner) =>
-      WriteAttempts.track((attempts) => this.#reset(attempts, inner)),
-    );
+    await withDeadline(options, context, (inner) => WriteAttempts.track((attempts) => this.#reset(attempts, inner)));
   }
 
   /** Checks the latch now and after every watch event. Retries transient errors, across sessions. */

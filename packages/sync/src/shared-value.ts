@@ -87,8 +87,8 @@ export class SharedValue<Value = unknown, Input = Value> {
    *   ConnectionLossError, TimeoutError, AbortedError, ClosedError
    */
   get(options: CallOptions = {}): Promise<SharedVersion<Value>> {
-    const context = { op: "get", path: this.path, options: callOptionNames, outcome: notApplied };
-    return withDeadline(options, { ...context, client: this.#client }, async (inner) =>
+    const context = { op: "get", path: this.path, options: callOptionNames, outcome: notApplied, client: this.#client };
+    return withDeadline(options, context, async (inner) =>
       this.#returning(await this.#versionIn(await this.#newest(inner), "get")),
     );
   }
@@ -206,12 +206,10 @@ export class SharedValue<Value = unknown, Input = Value> {
   async *#watch(
     callOptions: CallOptions & { readonly signal: AbortSignal },
   ): AsyncGenerator<SharedState<Value>, void, undefined> {
-    const context = { op: "watch", path: this.path, outcome: notApplied };
+    const context = { op: "watch", path: this.path, outcome: notApplied, client: this.#client };
     const nodes = watchNode(this.#client, this.path, callOptions.signal);
     // The signal ends `nodes` by itself.
-    const first = await withDeadline({ timeoutMs: callOptions.timeoutMs }, { ...context, client: this.#client }, () =>
-      nodes.next(),
-    );
+    const first = await withDeadline({ timeoutMs: callOptions.timeoutMs }, context, () => nodes.next());
     if (first.done === true) return;
     yield await this.#stateOf(first.value, "watch");
     for await (const node of nodes) yield await this.#stateOf(node, "watch");

@@ -32,28 +32,25 @@ export function keptVersions<Value>(
   path: string,
   callOptions: CallOptions,
 ): Promise<KeptVersion<Value>[]> {
-  return withDeadline(
-    callOptions,
-    { op: "history", path, options: callOptionNames, client: history.client },
-    async (inner) => {
-      const base = await history.load(inner);
-      const { node } = base;
-      const stored = completed(base).map(async (record) => ({
-        record,
-        data: await history.bytesOf(base, record, inner),
-      }));
-      const found: { record: Omit<HistoryRecord, "entry">; data: Uint8Array | null | undefined }[] =
-        await Promise.all(stored);
-      if (node !== undefined && !isRecorded(base)) found.push({ record: recordOf(node), data: node.data });
-      const newestFirst = found.filter(({ data }) => data !== undefined).toReversed();
-      const total = new DecodedSize(maxHistoryBytes);
-      const versions: KeptVersion<Value>[] = [];
-      for (const { record, data = null } of newestFirst.slice(0, history.keep)) {
-        versions.push(keptVersion(record, total.bytes > maxHistoryBytes ? tooLarge : await format.read(data, total)));
-      }
-      return versions;
-    },
-  );
+  const context = { op: "history", path, options: callOptionNames, client: history.client };
+  return withDeadline(callOptions, context, async (inner) => {
+    const base = await history.load(inner);
+    const { node } = base;
+    const stored = completed(base).map(async (record) => ({
+      record,
+      data: await history.bytesOf(base, record, inner),
+    }));
+    const found: { record: Omit<HistoryRecord, "entry">; data: Uint8Array | null | undefined }[] =
+      await Promise.all(stored);
+    if (node !== undefined && !isRecorded(base)) found.push({ record: recordOf(node), data: node.data });
+    const newestFirst = found.filter(({ data }) => data !== undefined).toReversed();
+    const total = new DecodedSize(maxHistoryBytes);
+    const versions: KeptVersion<Value>[] = [];
+    for (const { record, data = null } of newestFirst.slice(0, history.keep)) {
+      versions.push(keptVersion(record, total.bytes > maxHistoryBytes ? tooLarge : await format.read(data, total)));
+    }
+    return versions;
+  });
 }
 
 /**

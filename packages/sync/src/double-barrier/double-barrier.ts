@@ -107,7 +107,7 @@ export class DoubleBarrier {
    *   if the driver does not support transactions; ServerError; ClosedError
    */
   async enter(options: CallOptions = {}): Promise<BarrierStay> {
-    const context = { op: "enter", path: this.path, options: callOptionNames };
+    const context = { op: "enter", path: this.path, options: callOptionNames, client: this.#barrier.client };
     requireCapability(this.#barrier.client, "transactions", context);
     if (this.#isEntering || this.#inside?.lease.isOver === false) {
       throw new InvalidArgumentError(
@@ -119,7 +119,7 @@ export class DoubleBarrier {
     try {
       this.#inside = await withDeadline(
         options,
-        { ...context, client: this.#barrier.client },
+        context,
         async ({ signal }) => this.#withLease(await enter(this.#barrier, this.#former, signal)),
         ({ lease }) => lease.abandon(),
         cleanupTimeoutMs(this.#barrier.client),

@@ -79,7 +79,7 @@ export class IdGenerator {
     this.#client = client;
     this.#blockSize = checkInteger("blockSize", blockSize, { min: 1, max: Number.MAX_SAFE_INTEGER }, context);
     this.#source = new BlockSource(client, new AtomicCounter(client, path, { initial, acl }));
-    this.#context = { op: "next", path, options: callOptionNames, outcome: () => "not-applied" };
+    this.#context = { op: "next", path, client, options: callOptionNames, outcome: () => "not-applied" };
   }
 
   /**
@@ -90,7 +90,7 @@ export class IdGenerator {
    *   AbortedError; ConnectionLossError, SessionExpiredError; NoAuthError; ClosedError
    */
   next(options: CallOptions = {}): Promise<bigint> {
-    return withCallerSignal(options, { ...this.#context, client: this.#client }, (inner) => {
+    return withCallerSignal(options, this.#context, (inner) => {
       if (this.#reset !== undefined) return Promise.reject(this.#reset);
       const id = this.#take();
       const result = id === undefined ? this.#wait(inner) : Promise.resolve(id);

@@ -154,18 +154,8 @@ export class Consumer<Value> {
     const decoded = await format.read(read.znode.data);
     const value = (decoded.kind === "value" ? decoded.value : undefined) as Value;
     const [{ logger }, { maxAttempts, onSuspended }, queue] = [client, settings, layout.root];
-    const item = new LeasedItem({
-      client,
-      maxAttempts,
-      onSuspended,
-      read,
-      claim,
-      value,
-      queue,
-      logger,
-      requeuer,
-      onEnd,
-    });
+    const shared = { client, logger, maxAttempts, onSuspended, queue, requeuer };
+    const item = new LeasedItem({ ...shared, read, claim, value, onEnd });
     if (decoded.kind === "value") return item;
     const invalid = decoded.kind === "invalid" ? decoded : emptyItem;
     logger.warn(`queue ${queue}: dead-lettering item ${item.id}, which is invalid`, { issues: invalid.issues });

@@ -70,19 +70,16 @@ export class FailedItems<Value> {
   async list(options: ListOptions = {}): Promise<FailedItem<Value>[]> {
     const path = this.#layout.failed;
     const limit = resolveLimit(options, { op: "list", path });
-    return withDeadline(
-      options,
-      { op: "list", path, options: listOptions, client: this.#client },
-      async (callOptions) => {
-        const items = (await this.#items(callOptions)).slice(0, limit);
-        // The records are read first: a dead letter that exists afterwards still had its record.
-        const [details, read] = await Promise.all([
-          Promise.all(items.map((item) => readDetails(this.#client, detailsPath(this.#layout, item), callOptions))),
-          readItems(this.#client, path, items, this.#format, callOptions),
-        ]);
-        return read.flatMap((item, index) => (item ? { ...item, ...details[index] } : []));
-      },
-    );
+    const context = { op: "list", path, options: listOptions, client: this.#client };
+    return withDeadline(options, context, async (callOptions) => {
+      const items = (await this.#items(callOptions)).slice(0, limit);
+      // The records are read first: a dead letter that exists afterwards still had its record.
+      const [details, read] = await Promise.all([
+        Promise.all(items.map((item) => readDetails(this.#client, detailsPath(this.#layout, item), callOptions))),
+        readItems(this.#client, path, items, this.#format, callOptions),
+      ]);
+      return read.flatMap((item, index) => (item ? { ...item, ...details[index] } : []));
+    });
   }
 
   /**
@@ -186,20 +183,17 @@ export class FailedItems<Value> {
     const client = this.#client;
     const path = this.#layout.failed;
     let outcome: "unknown" | "not-applied" = "not-applied";
-    return withDeadline(
-      options,
-      { op, path, options: callOptionNames, outcome: () => outcome, client: this.#client },
-      async (inner) => {
-        const items = await quorumRead(client, path, inner, () => this.#items(inner));
-        let count = 0;
-        for (let start = 0; start < items.length; start += batchItems) {
-          outcome = "unknown";
-          count += await handle(items.slice(start, start + batchItems), inner);
-        }
-        await this.#sweeper.sweep(client.session, "details");
-        return count;
-      },
-    );
+    const context = { op, path, options: callOptionNames, outcome: () => outcome, client: this.#client };
+    return withDeadline(options, context, async (inner) => {
+      const items = await quorumRead(client, path, inner, () => this.#items(inner));
+      let count = 0;
+      for (let start = 0; start < items.length; start += batchItems) {
+        outcome = "unknown";
+        count += await handle(items.slice(start, start + batchItems), inner);
+      }
+      await this.#sweeper.sweep(client.session, "details");
+      return count;
+    });
   }
 
   /** Deletes the items in one transaction, or else one by one. Returns the number of items that it deleted. */

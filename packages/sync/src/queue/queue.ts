@@ -247,20 +247,16 @@ export class Queue<Value = unknown, Input = Value> {
 
   /** The number of items in each state. Lists the whole queue. */
   stats(options: CallOptions = {}): Promise<QueueStats> {
-    return withDeadline(
-      options,
-      { op: "stats", path: this.path, options: callOptionNames, client: this.#client },
-      (inner) => countItems(this.#client, this.#layout, inner).then(({ stats }) => stats),
+    const context = { op: "stats", path: this.path, options: callOptionNames, client: this.#client };
+    return withDeadline(options, context, (inner) =>
+      countItems(this.#client, this.#layout, inner).then(({ stats }) => stats),
     );
   }
 
   /** Like `stats()`, with the counts that show whether the queue is stalled. Costs one more request. */
   progress(options: CallOptions = {}): Promise<QueueProgress> {
-    return withDeadline(
-      options,
-      { op: "progress", path: this.path, options: callOptionNames, client: this.#client },
-      (inner) => readProgress(this.#client, this.#layout, inner),
-    );
+    const context = { op: "progress", path: this.path, options: callOptionNames, client: this.#client };
+    return withDeadline(options, context, (inner) => readProgress(this.#client, this.#layout, inner));
   }
 
   /**
@@ -295,19 +291,15 @@ export class Queue<Value = unknown, Input = Value> {
     }
     const request = { items: [] as PutItem[], key, isSent: false };
     const outcome = (): "unknown" | "not-applied" => (request.isSent ? "unknown" : "not-applied");
-    const added = await withCallerSignal(
-      options,
-      { ...context, options: putOptions, outcome, client: this.#client },
-      async ({ signal }) => {
-        if (values.length === 0) return false;
-        // The request takes its position now, however long the codec and the schema take.
-        const encode = async (): Promise<void> => {
-          for (const value of values)
-            request.items.push({ priority, delayMs, data: await this.#encode(value, context) });
-        };
-        return await this.#producer.put(request, signal, encode());
-      },
-    );
+    const putContext = { ...context, options: putOptions, outcome, client: this.#client };
+    const added = await withCallerSignal(options, putContext, async ({ signal }) => {
+      if (values.length === 0) return false;
+      // The request takes its position now, however long the codec and the schema take.
+      const encode = async (): Promise<void> => {
+        for (const value of values) request.items.push({ priority, delayMs, data: await this.#encode(value, context) });
+      };
+      return await this.#producer.put(request, signal, encode());
+    });
     return key === undefined ? undefined : { added };
   }
 
