@@ -6,7 +6,7 @@ import { CompiledBlocks } from "./compile.ts";
 import { codeBlock } from "./documents.ts";
 
 const blocks = {
-  service: codeBlock("docs/operating/service.md#a-whole-service"),
+  service: codeBlock("docs/operating/service.md#with-jobs-probes-and-metrics"),
   NestJS: codeBlock("docs/operating/frameworks.md#nestjs"),
   Fastify: codeBlock("docs/operating/frameworks.md#fastify"),
   Express: codeBlock("docs/operating/frameworks.md#express"),

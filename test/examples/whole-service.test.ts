@@ -1,4 +1,4 @@
-import { mkdir, readFile, writeFile } from "node:fs/promises";
+import { mkdir, writeFile } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
@@ -7,7 +7,7 @@ import { createDispatcher } from "@quorate/registry/undici";
 import { Queue } from "@quorate/sync";
 import { request } from "undici";
 import { expect, onTestFinished, test } from "vitest";
-import { codeBlocks } from "../docs/documents.ts";
+import { codeBlock } from "../docs/documents.ts";
 import { withConstantRuns } from "../docs/service-samples.ts";
 import { bundled } from "../support/bundled.ts";
 import { eventually } from "../support/eventually.ts";
@@ -29,8 +29,7 @@ console.log = (line) => {
  * lasts until SIGTERM, so one instance is always in the middle of a run.
  */
 async function program(): Promise<string> {
-  const path = "docs/operating/service.md";
-  const code = codeBlocks({ path, text: await readFile(path, "utf8") })[0]?.code ?? "";
+  const { code } = codeBlock("docs/operating/service.md#with-jobs-probes-and-metrics");
   const adapted = withConstantRuns(code)
     .replace("closeOnExit:", "sessionTimeoutMs: 60_000, closeOnExit:")
     .replace("pause(1_000, undefined,", 'once(process, "SIGTERM",');

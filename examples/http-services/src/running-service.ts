@@ -61,13 +61,6 @@ export class RunningService implements AsyncDisposable {
    * client.
    */
   async [Symbol.asyncDispose](): Promise<void> {
-    // app.close() would wait for every keep-alive connection that has a request in flight.
-    const { server } = this.#app;
-    server.prependListener("request", (_, response) => response.setHeader("connection", "close"));
-    server.keepAliveTimeout = 1; // for the requests that are already in flight
-    setTimeout(() => server.closeAllConnections(), 27_000).unref();
-    await this.#client.drain({ minDurationMs: 500 });
-    await this.#app.close();
-    await this.#client.close();
+    await this.#client.shutdown({ httpServers: [this.#app], minDurationMs: 500 });
   }
 }

@@ -56,12 +56,7 @@ await new ServiceRegistry(client).register({ name: "orders", port });
 
 closeWithGrace({ delay: 29_000, skip: ["uncaughtException", "unhandledRejection"] }, async () => {
   phase = "stopping";
-  server.prependListener("request", (_, response) => response.setHeader("connection", "close"));
-  server.keepAliveTimeout = 1; // for the requests that are already in flight
-  setTimeout(() => server.closeAllConnections(), 27_000).unref();
-  await client.drain({ timeoutMs: 25_000, minDurationMs: 5_000 });
-  await new Promise((resolve) => server.close(resolve));
-  await client.close();
+  await client.shutdown({ httpServers: [server] });
   log("stopped");
 });
 

@@ -287,7 +287,8 @@ export const expiries: Readonly<Record<string, Expiry>> = {
       );
     },
   },
-  "docs/operating/service.md#a-whole-service": wholeService(),
+  "docs/operating/service.md#a-whole-service": serves("orders"),
+  "docs/operating/service.md#with-jobs-probes-and-metrics": wholeService(),
   "docs/recipes/shards.md#shards": {
     ready: (_, running) => running.waitForOutput(/(shard \d+, token \d+\n){64}/),
     continues: (stage, running) =>

@@ -123,7 +123,7 @@ test.concurrent.for(["service", "NestJS", "Fastify", "Express"] as const)(
   async (name, { expect: expectHere }) => {
     await using stage = await Stage.open();
     await using running = await samples.start(name, stage.server.connectString, (code) =>
-      code.replace("27_000", "6_000"),
+      code.replace("27_000", "6_000").replace("httpServers:", "timeoutMs: 8_000, httpServers:"),
     );
     const port = await portOf(running);
     const unused = connect(port, "127.0.0.1").on("error", () => {});
