@@ -34,7 +34,7 @@ export async function checkRecipePath(
   const { ignoreNoNode, withDeadline } = await import("@quorate/core/recipe");
   // A short --timeout is meant for the recipe's wait, whose error also says more.
   const timeoutMs = options.timeoutMs === undefined ? undefined : Math.max(options.timeoutMs, minTimeoutMs);
-  const reading = withDeadline({ ...options, timeoutMs }, { op: "check", path }, (inner) =>
+  const reading = withDeadline({ ...options, timeoutMs }, { op: "check", path, client }, (inner) =>
     recipesAt(client, path, kind, inner),
   );
   const found = await ignoreNoNode(catchNoAuth(reading));

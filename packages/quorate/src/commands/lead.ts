@@ -1,5 +1,5 @@
 import { type Client, TimeoutError } from "@quorate/core";
-import { linkSignals } from "@quorate/core/internal";
+import { linkSignals, peekState } from "@quorate/core/internal";
 import type { Command } from "commander";
 import { addLeaseOptions, asNotRun, type LeaseOptions, leaseDetails, runUnderLease } from "../cli/child.ts";
 import { serverCommand, setAction } from "../cli/command.ts";
@@ -74,8 +74,10 @@ async function oneTerm(
   // A timeout or a signal only ends the wait. The term lasts until the command exits.
   const waiting = new AbortController();
   const unlink = linkSignals(waiting, run.signal);
-  const onLate = (): void =>
-    waiting.abort(new TimeoutError(`timed out waiting for leadership of ${path}`, { op: "lead", path }));
+  const onLate = (): void => {
+    const outage = peekState(client) === "connected" ? "" : ": no ZooKeeper server is connected";
+    waiting.abort(new TimeoutError(`timed out waiting for leadership of ${path}${outage}`, { op: "lead", path }));
+  };
   const timer = options.timeout === undefined ? undefined : setTimeout(onLate, options.timeout);
   const terms = latch.terms({ signal: waiting.signal });
   try {

@@ -1,5 +1,9 @@
+import { connect } from "@quorate/core";
+import { LeaderLatch } from "@quorate/leader";
+import { Mutex } from "@quorate/lock";
 import { EmbeddedServer } from "@quorate/testing";
 import { expect, test } from "vitest";
+import { eventually } from "../../../../test/support/eventually.ts";
 import { refusingPort } from "../../../../test/support/refusing-port.ts";
 import { call } from "../support/call.ts";
 
@@ -24,4 +28,19 @@ test.for(["lock", "lead"])("%s suggests 'quorate dev' if the only server refuses
   await using closedPort = await refusingPort();
   const { stderr } = await call([name, "/a", "--connect-timeout", "500ms", "--", process.execPath], closedPort);
   expect(stderr).toContain("quorate dev");
+});
+
+test.for(["lock", "lead"])("%s --timeout exits with 124 and says once that no server is connected", async (name) => {
+  await using server = await EmbeddedServer.start();
+  const client = await connect(server.connectString, { logger: false });
+  await (name === "lock" ? new Mutex(client, "/a").acquire() : new LeaderLatch(client, "/a").terms().next());
+  const calling = call([name, "/a", "--timeout", "2s", "--", process.execPath], server);
+  await eventually(async () => (await client.children("/a")).length === 2);
+  await server.close();
+  await client.close({ timeoutMs: 1 });
+  const { status, stderr } = await calling;
+  expect({ status, mentions: stderr.match(/no ZooKeeper server is connected/g)?.length }).toEqual({
+    status: 124,
+    mentions: 1,
+  });
 });

@@ -75,7 +75,7 @@ export function check(): Command {
     const tls = await tlsOptionsOf(options);
     const [checked, servers] = await out.progress(
       `checking ${safeLine(path)}`,
-      withDeadline({ signal: run.signal, timeoutMs }, { op: "check", path }, ({ signal = run.signal }) =>
+      withDeadline({ signal: run.signal, timeoutMs }, { op: "check", path, client }, ({ signal = run.signal }) =>
         Promise.all([
           checkTree(client, path, {
             ...thresholdsIn(options),
