@@ -22,6 +22,7 @@ export { type ConnectString, formatServer, parseConnectString } from "./client/c
 export type { ConnectionState } from "./client/connection-state.ts";
 export type { DrainOptions } from "./client/drain.ts";
 export type { ConnectOptions } from "./client/options.ts";
+export type { HttpApp, HttpServer, ShutdownOptions } from "./client/shutdown.ts";
 export * from "./deprecated.ts";
 export type { SharedTrace } from "./diagnostics/callers.ts";
 export type { Logger } from "./diagnostics/logger.ts";

@@ -39,7 +39,9 @@ const exempt = {
     ["codecNamed", "contenderOf", "entryWithEnabled", "firstPendingRun", "jobIdOf", "nextRuns", "parseItemName"],
     ["dubboWeight", "leastLoaded", "random", "resolve", "reportedInstance", "roundRobin", "sticky", "weighted"],
   ],
-  managesTheSessionOrEnsemble: [methods("Client", "states whenConnected addAuth setServers reconfig drain close")],
+  managesTheSessionOrEnsemble: [
+    methods("Client", "states whenConnected addAuth setServers reconfig drain shutdown close"),
+  ],
   isNotPublic: [
     ...["Mutex", "MultiLock", "ReadLock", "Semaphore", "WriteLock"].map((lock) => methods(lock, "take tryTake")),
     ...["ReadLock", "WriteLock"].map((lock) => methods(lock, "hold holdBehind holdInLine holdNested enqueueAndHold")),

@@ -47,6 +47,7 @@ import { EnsembleFollower } from "./ensemble-follower.ts";
 import type { ResolvedOptions } from "./options.ts";
 import { Servers } from "./servers.ts";
 import { followService } from "./service-follower.ts";
+import { Shutdown, type ShutdownOptions } from "./shutdown.ts";
 
 const closeOptions: OptionNames<{ readonly timeoutMs?: number | undefined }> = defineCallOptions({ timeoutMs: true });
 
@@ -91,6 +92,7 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
   readonly #attempts = new Map<string, ConnectAttempt>();
   readonly #servers: Servers;
   /** Stops background work when the client closes. */
+  readonly #shutdown = new Shutdown(this);
   readonly #stop = new AbortController();
   #credentials: DriverOptions["credentials"];
   /** The current session, which may still be opening. */
@@ -242,7 +244,7 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
    */
   whenConnected(options: CallOptions = {}): Promise<Session> {
     const context: ErrorContext = { op: "whenConnected", options: callOptionNames, outcome: () => "not-applied" };
-    return withDeadline(options, context, async ({ signal }) => {
+    return withDeadline(options, { ...context, client: this }, async ({ signal }) => {
       do await this.#whenConnected({ signal });
       while (this.#core.isOverdue);
       return this.session;
@@ -297,6 +299,7 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
       },
       aclPoller: this.#aclPoller,
       viewReads: this.#watches.viewReads,
+      client: this,
       logger: this.logger,
     });
     return openCache<Mode>(reader, path, options);
@@ -310,7 +313,7 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
    */
   async addAuth(auth: Auth, options: CallOptions = {}): Promise<void> {
     const credential = credentialOf(auth, "addAuth");
-    return withDeadline(options, { op: "addAuth", options: callOptionNames }, async ({ signal }) => {
+    return withDeadline(options, { op: "addAuth", options: callOptionNames, client: this }, async ({ signal }) => {
       this.#credentials = [...this.#credentials, credential];
       try {
         await this.#core.addCredential(credential);
@@ -373,6 +376,30 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
    */
   drain(options: DrainOptions = {}): Promise<void> {
     return drainOf(this).start(options, this.#stop.signal);
+  }
+
+  /**
+   * Stops a service within one deadline: calls `drain()` while the HTTP servers keep serving and end their keep-alive
+   * connections, closes the servers, and then calls `close()`. Jobs have until 3 s before `timeoutMs`, and requests
+   * until 2 s before it. Their connections are then cut. Below a timeout of 8 s, these margins shrink in proportion.
+   *
+   * It does not close WebSockets or HTTP/2 sessions, and waits for them until 1 s before `timeoutMs`. It installs no
+   * signal handlers, and does not exit the process.
+   *
+   * A second call waits for the first, whose options and servers apply. Do not await the call in a request handler or a
+   * job: it waits for that request or job until its time is up.
+   *
+   * A request that began before the call and outlasts the drain keeps its connection. Fastify responds to the next
+   * request on that connection with 503, unless its option `return503OnClosing` is false.
+   *
+   * @example
+   * ```ts
+   * process.once("SIGTERM", () => void client.shutdown({ timeoutMs: 28_000 }).then(() => process.exit()));
+   * ```
+   * @throws InvalidArgumentError, and no other error
+   */
+  shutdown(options: ShutdownOptions = {}): Promise<void> {
+    return this.#shutdown.start(options);
   }
 
   /**
@@ -531,7 +558,7 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
 
   #executorOptions(): Omit<ExecutorOptions, "outlivesSession"> {
     const { retry, random, operationTimeoutMs } = this.#options;
-    return { retry, random, operationTimeoutMs, chroot: this.#chroot };
+    return { retry, random, operationTimeoutMs, chroot: this.#chroot, client: this };
   }
 }
 

@@ -1,0 +1,219 @@
+import { once } from "node:events";
+import http from "node:http";
+import https from "node:https";
+import { createRequire } from "node:module";
+import type { AddressInfo, Server } from "node:net";
+import { text } from "node:stream/consumers";
+import { serve } from "@hono/node-server";
+import { type Client, connect, InvalidArgumentError, type ShutdownOptions } from "@quorate/core";
+import { drainOf } from "@quorate/core/internal";
+import { EmbeddedServer } from "@quorate/testing";
+import { fastify } from "fastify";
+import { Hono } from "hono";
+import Koa from "koa";
+import { afterEach, beforeEach, describe, expect, onTestFinished, test } from "vitest";
+import { certificateFor } from "../support/certificates.ts";
+
+// shutdown.test.ts checks the deadlines in virtual time.
+
+// The tests' export condition "import" also applies to require(), so Express would get this dependency's ES module.
+const load = createRequire(import.meta.url);
+const isPromise = load("is-promise") as { readonly default?: unknown };
+Object.assign(load.cache[load.resolve("is-promise")] ?? {}, { exports: isPromise.default ?? isPromise });
+const { default: express } = await import("express");
+
+const host = "127.0.0.1";
+const keyPair = await certificateFor(host);
+let zookeeper: EmbeddedServer;
+let client: Client;
+let logs: string[];
+
+beforeEach(async () => {
+  zookeeper = await EmbeddedServer.start();
+  logs = [];
+  const log = (message: string): void => void (message.includes("shutdown") && logs.push(message));
+  client = await connect(zookeeper.connectString, { logger: { debug() {}, info() {}, warn: log, error: log } });
+});
+
+afterEach(async () => {
+  await client.close();
+  await zookeeper.close();
+});
+
+type Handler = (path: string) => Promise<string>;
+type Closable = NonNullable<ShutdownOptions["httpServers"]>[number];
+
+function listenerOf(handle: Handler): http.RequestListener {
+  return ({ url = "" }, response) => void handle(url).then((body) => response.end(body));
+}
+
+async function listening<T extends Server>(server: T): Promise<{ closable: T; server: T }> {
+  await once(server, "listening");
+  return { closable: server, server };
+}
+
+/** The return type checks that `shutdown()` accepts each framework's own type. */
+const frameworks: Record<string, (handle: Handler) => Promise<{ closable: Closable; server: Server }>> = {
+  "node:http": (handle) => listening(http.createServer(listenerOf(handle)).listen(0, host)),
+  "node:https": (handle) => listening(https.createServer(keyPair, listenerOf(handle)).listen(0, host)),
+  Express: (handle) => {
+    const app = express().use(({ path }, response) => void handle(path).then((body) => response.send(body)));
+    return listening(app.listen(0, host));
+  },
+  Koa: (handle) => {
+    const app = new Koa().use(async (context) => {
+      context.body = await handle(context.path);
+    });
+    return listening(app.listen(0, host));
+  },
+  Hono: (handle) => {
+    const app = new Hono().get("*", async (context) => context.text(await handle(context.req.path)));
+    return listening(serve({ fetch: app.fetch, hostname: host, port: 0, overrideGlobalObjects: false }));
+  },
+  Fastify: async (handle) => {
+    const app = fastify().get("/*", ({ url }) => handle(url));
+    await app.listen({ host, port: 0 });
+    return { closable: app, server: app.server };
+  },
+};
+
+/** A caller with keep-alive connections. Its requests resolve with the body and the `connection` header. */
+function callerOf(server: Server): (path: string) => Promise<string> {
+  const { port } = server.address() as AddressInfo;
+  const protocol = server instanceof https.Server ? https : http;
+  const agent = new protocol.Agent({ keepAlive: true, ca: keyPair.cert });
+  onTestFinished(() => agent.destroy());
+  return async (path) => {
+    const response = await new Promise<http.IncomingMessage>((resolve, reject) => {
+      protocol.get({ host, port, path, agent }, resolve).on("error", reject);
+    });
+    return `${await text(response)} ${response.headers.connection}`;
+  };
+}
+
+function gate(): { readonly opened: Promise<void>; open(): void } {
+  let open = (): void => {};
+  const opened = new Promise<void>((resolve) => (open = resolve));
+  return { opened, open };
+}
+
+describe.for(Object.entries(frameworks))("shutdown() with %s", ([, start]) => {
+  test("ends keep-alive during the drain, and closes the session after the last request", async () => {
+    const [arrived, released] = [gate(), gate()];
+    const { closable, server } = await start(async (path) => {
+      if (path !== "/slow") return "ok";
+      arrived.open();
+      await released.opened;
+      return client.create("/written", "").then(() => "written");
+    });
+    const get = callerOf(server);
+    const slow = get("/slow");
+    await arrived.opened;
+    expect(await get("/")).toBe("ok keep-alive");
+
+    const endJob = drainOf(client).track("a job");
+    const done = client.shutdown({ httpServers: [closable], minDurationMs: 0, timeoutMs: Number.POSITIVE_INFINITY });
+    // The first request uses the old connection, and the second a new one.
+    expect([await get("/"), await get("/")]).toEqual(["ok close", "ok close"]);
+    endJob();
+    await expect.poll(() => server.listening).toBe(false);
+    released.open();
+    expect(await slow).toMatch(/^written /);
+    await done;
+    expect([client.state, logs]).toEqual(["closed", []]);
+  });
+
+  test("closes the connection of a request that hangs, here because it awaits the shutdown", async () => {
+    const { closable, server } = await start(async () => {
+      await client.shutdown({ httpServers: [closable], timeoutMs: 200 });
+      return "too late";
+    });
+    await expect(callerOf(server)("/")).rejects.toMatchObject({ code: "ECONNRESET" });
+    await client.closed;
+    expect(server.listening).toBe(false);
+  });
+});
+
+describe("shutdown()", () => {
+  test("lets the request that calls it finish", async () => {
+    const { server } = await listening(http.createServer().listen(0, host));
+    server.on("request", (_, response) => {
+      void client.shutdown({ httpServers: [server], minDurationMs: 0 });
+      void client.create("/written", "").then(() => response.end("written"));
+    });
+    expect(await callerOf(server)("/")).toMatch(/^written /);
+    await client.closed;
+    expect(logs).toEqual([]);
+  });
+
+  test("runs the hooks of Fastify once, before it closes the session", async () => {
+    const calls: string[] = [];
+    const app = fastify()
+      .addHook("preClose", async () => void calls.push(`preClose ${client.state}`))
+      .addHook("onClose", async () => void calls.push(`onClose ${client.state}`));
+    await app.listen({ host, port: 0 });
+    const options = { httpServers: [app], minDurationMs: 0 };
+    await Promise.all([client.shutdown(options), client.shutdown(options)]);
+    expect([calls, logs]).toEqual([["preClose connected", "onClose connected"], []]);
+  });
+
+  test("accepts servers that never listened or are already closed", async () => {
+    const { server } = await listening(http.createServer().listen(0, host));
+    await once(server.close(), "close");
+    const app = fastify();
+    await app.listen({ host, port: 0 });
+    await app.close();
+    await client.shutdown({ httpServers: [http.createServer(), server, fastify(), app] });
+    expect([client.state, logs]).toEqual(["closed", []]);
+  });
+
+  test("leaves a response alone if an earlier listener has sent its headers", async () => {
+    const { server } = await listening(http.createServer().listen(0, host));
+    const endJob = drainOf(client).track("a job");
+    const done = client.shutdown({ httpServers: [server], minDurationMs: 0 });
+    server.prependListener("request", (_, response) => response.end("early"));
+    expect(await callerOf(server)("/")).toBe("early keep-alive");
+    endJob();
+    await done;
+  });
+
+  test("keeps the process alive while it waits", async () => {
+    await client.close();
+    const { server } = await listening(http.createServer().listen(0, host).unref());
+    const countTimers = (): number => process.getActiveResourcesInfo().filter((type) => type === "Timeout").length;
+    const before = countTimers();
+    const done = client.shutdown({ httpServers: [server], minDurationMs: 10 });
+    expect(countTimers()).toBe(before + 1);
+    await done;
+  });
+
+  test("installs no signal handler", async () => {
+    const before = process.eventNames().map((name) => [name, process.listenerCount(name)]);
+    const done = client.shutdown({ httpServers: [http.createServer()] });
+    expect(process.eventNames().map((name) => [name, process.listenerCount(name)])).toEqual(before);
+    await done;
+  });
+
+  test.for([
+    ["an Express app", express(), "an object"],
+    ["a Koa app", new Koa(), "an object"],
+    ["a Hono app", new Hono(), "an object"],
+    ["undefined", undefined, "undefined"],
+  ] as const)("rejects %s as a server before it changes anything", async ([, wrong, described]) => {
+    const server = http.createServer();
+    // @ts-expect-error -- the types reject it too
+    const rejected = client.shutdown({ httpServers: [server, wrong] });
+    await expect(rejected).rejects.toThrow(InvalidArgumentError);
+    await expect(rejected).rejects.toThrow(
+      `httpServers[1] must be an HTTP server, such as the result of app.listen(), or a Fastify instance, got ${described}`,
+    );
+    expect([server.listenerCount("request"), drainOf(client).signal.aborted]).toEqual([0, false]);
+    await client.shutdown();
+    expect(client.state).toBe("closed");
+  });
+
+  test.for([{ timeoutMs: -1 }, { minDurationMs: Number.NaN }, { servers: [] }])("rejects %o", async (options) => {
+    await expect(client.shutdown(options as ShutdownOptions)).rejects.toThrow(InvalidArgumentError);
+    expect(drainOf(client).signal.aborted).toBe(false);
+  });
+});
