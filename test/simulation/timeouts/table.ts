@@ -185,7 +185,7 @@ export const rows: readonly Row[] = [
   afterOpening("ConfigWatcher", (c) => ConfigWatcher.open(c, path, { default: { a: 1 }, history: 5 }), {
     set: (s, o) => s.set({ a: 2 }, o),
     update: (s, o) => s.update(() => ({ a: 2 }), o),
-    edit: (s, o) => s.edit((draft) => void Object.assign(draft, { a: 2 }), o),
+    edit: (s, o) => s.edit((draft) => void Object.assign(draft as object, { a: 2 }), o),
     history: (s, o) => s.history(o),
     rollback: (s, o) => s.rollback(0, o),
     instances: (s, o) => s.instances(o),
