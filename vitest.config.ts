@@ -113,7 +113,7 @@ const projects: readonly Project[] = [
       "packages/*/test/**/*.test.ts",
       "test/{docs,tooling}/*.test.ts",
       "test/chaos/*/**/*.test.ts",
-      "test/simulation/mutating-calls/coverage.test.ts",
+      "test/simulation/*/coverage.test.ts",
       "examples/*/test/**/*.embedded.test.ts",
     ],
     deferred: [
@@ -142,7 +142,7 @@ const projects: readonly Project[] = [
     name: "simulation",
     tier: "extended",
     include: ["test/simulation/**/*.test.ts"],
-    exclude: ["test/simulation/mutating-calls/coverage.test.ts"],
+    exclude: ["test/simulation/*/coverage.test.ts"],
     setupFiles: [plainExports],
     // The slowest test takes a tenth of this on a busy machine.
     testTimeout: 900_000,
@@ -214,6 +214,8 @@ const projects: readonly Project[] = [
       "test/released/exports.test.ts",
       // Needs undici and the inspector.
       "test/embedded/cancellation/cancellation.test.ts",
+      // Needs Express, Koa, Hono and Fastify.
+      "test/embedded/shutdown-servers.test.ts",
       // Need NestJS.
       "test/embedded/{memory,stops}.test.ts",
       // Need the native driver.

@@ -16,7 +16,7 @@ const exempt = {
     /^(Schedule\.next|Service\.(pick|report|run|resolve))$/,
   ],
   isNotPublic: [
-    /^instanceReader$/,
+    /^(instanceReader|ServiceRegistry\.hasDiscovered)$/,
     /^(Mutex|MultiLock|Semaphore)\.(take|tryTake)$/,
     /^((Dubbo)?Registration\.open|LeasedItem\.(deliver|deadLetterInvalid|failedCall|leaseOf|timeOut))$/,
   ],

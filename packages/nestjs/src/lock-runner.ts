@@ -190,7 +190,7 @@ export class LockRunner {
     const callback = async (granted: Lease): Promise<unknown> => {
       const lease = inheritRunTimeout(enclosing?.lease, granted);
       try {
-        if (turn !== undefined) await waitForTurn(turn, lease, path, wait);
+        if (turn !== undefined) await waitForTurn(this.#client, turn, lease, path, wait);
         this.#stopWaiting(waiter);
         // The lock's own `runTimeoutMs` would include the wait for the turn.
         const running =
@@ -256,13 +256,19 @@ function abortAfter(waiter: Waiter, delayMs: number): void {
 }
 
 /** @throws LeaseLostError, TimeoutError, AbortedError */
-async function waitForTurn({ ready }: Turn, lease: Lease, path: string, options: CallOptions): Promise<void> {
+async function waitForTurn(
+  client: Client,
+  { ready }: Turn,
+  lease: Lease,
+  path: string,
+  options: CallOptions,
+): Promise<void> {
   let unsubscribe: (() => void) | undefined;
   const lost = new Promise<void>((resolve) => {
     unsubscribe = onceAborted(lease.signal, resolve);
   });
   try {
-    await withDeadline(options, { op: "acquire", path, outcome: () => "not-applied" }, () =>
+    await withDeadline(options, { op: "acquire", path, client, outcome: () => "not-applied" }, () =>
       Promise.race([ready, lost]),
     );
   } finally {

@@ -46,7 +46,7 @@ const exempt = {
     ...["Mutex", "MultiLock", "ReadLock", "Semaphore", "WriteLock"].map((lock) => methods(lock, "take tryTake")),
     ...["ReadLock", "WriteLock"].map((lock) => methods(lock, "hold holdBehind holdInLine holdNested enqueueAndHold")),
     methods("LeasedItem", "deliver deadLetterInvalid failedCall leaseOf timeOut"),
-    ["DubboRegistration.open", "Registration.open"],
+    ["DubboRegistration.open", "Registration.open", "ServiceRegistry.hasDiscovered"],
   ],
   isDeprecatedAndOnlyDelegates: [
     methods("StripedLock", "of ofAll acquire tryAcquire run"),
