@@ -217,3 +217,36 @@ describe("shutdown()", () => {
     expect(drainOf(client).signal.aborted).toBe(false);
   });
 });
+
+test("shutdown() does not cut a large body that is still being sent when the drain ends", async () => {
+  const body = Buffer.alloc(32 * 1024 * 1024);
+  const { server } = await listening(http.createServer((_, response) => response.end(body)).listen(0, host));
+  const finishJob = drainOf(client).track("a job");
+  const stopping = client.shutdown({ httpServers: [server], minDurationMs: 0, timeoutMs: 120_000 });
+  const { port } = server.address() as AddressInfo;
+  const [response] = (await once(http.get({ host, port, agent: false }), "response")) as [http.IncomingMessage];
+  finishJob();
+  await client.drain();
+  await client.exists("/");
+  expect((await text(response)).length).toBe(body.length);
+  await stopping;
+});
+
+test("the disposal of the client waits for a shutdown() that is serving", async () => {
+  const server = http.createServer((_, response) => {
+    void client.exists("/").then(
+      () => response.end("ok"),
+      () => response.end("closed"),
+    );
+  });
+  await listening(server.listen(0, host));
+  const finishJob = drainOf(client).track("a job");
+  void client.shutdown({ httpServers: [server], minDurationMs: 0, timeoutMs: 120_000 });
+  const disposing = client[Symbol.asyncDispose]();
+  const { port } = server.address() as AddressInfo;
+  const [response] = (await once(http.get({ host, port, agent: false }), "response")) as [http.IncomingMessage];
+  expect(await text(response)).toBe("ok");
+  finishJob();
+  await disposing;
+  expect([client.state, server.listening]).toEqual(["closed", false]);
+});

@@ -257,7 +257,7 @@ function abortAfter(waiter: Waiter, delayMs: number): void {
 
 /** @throws LeaseLostError, TimeoutError, AbortedError */
 async function waitForTurn(
-  client: Client,
+  client: Client | undefined,
   { ready }: Turn,
   lease: Lease,
   path: string,

@@ -173,7 +173,6 @@ export const lines: Readonly<Record<string, Line>> = {
   "quorate config history /config/app": { shows: /\{"limit": 10\}/ },
   "quorate config diff /config/app || echo changed": {
     before: async ({ client }) => {
-      const { ConfigWatcher } = await import("@quorate/config");
       await using config = await ConfigWatcher.open(client, "/config/app", { history: 20 });
       await config.set({ limit: 10 });
       await config.set({ limit: 20 });
@@ -183,7 +182,6 @@ export const lines: Readonly<Record<string, Line>> = {
   "quorate config rollback /config/app 3": {
     before: async ({ client }) => {
       // Only writes with the history option are recorded. The fourth write is version 3.
-      const { ConfigWatcher } = await import("@quorate/config");
       await using config = await ConfigWatcher.open(client, "/config/app", { history: 20 });
       while (config.version.version < 4) await config.set({ limit: config.version.version });
     },

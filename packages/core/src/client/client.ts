@@ -91,8 +91,8 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
   readonly #gate = new Gate();
   readonly #attempts = new Map<string, ConnectAttempt>();
   readonly #servers: Servers;
-  /** Stops background work when the client closes. */
   readonly #shutdown = new Shutdown(this);
+  /** Stops background work when the client closes. */
   readonly #stop = new AbortController();
   #credentials: DriverOptions["credentials"];
   /** The current session, which may still be opening. */
@@ -389,8 +389,8 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
    * A second call waits for the first, whose options and servers apply. Do not await the call in a request handler or a
    * job: it waits for that request or job until its time is up.
    *
-   * A request that began before the call and outlasts the drain keeps its connection. Fastify responds to the next
-   * request on that connection with 503, unless its option `return503OnClosing` is false.
+   * It does not see the requests that began before the call. If one outlasts the drain, a large body that is still being
+   * sent is cut, and Fastify responds to the next request on its connection with 503.
    *
    * @example
    * ```ts
@@ -421,8 +421,9 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
     await this.closed;
   }
 
+  /** Calls `close()`, but lets a `shutdown()` finish first: its drain ends loops, and so can end the caller's scope. */
   [Symbol.asyncDispose](): Promise<void> {
-    return this.close();
+    return this.#shutdown.done?.then(() => this.close()) ?? this.close();
   }
 
   #whenConnected(options: WaitOptions): Promise<void> {

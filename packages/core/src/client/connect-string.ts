@@ -47,12 +47,14 @@ export function parseConnectString(
   };
 }
 
+const mayHaveSecret = /[@?=]/;
 const quote = /["'`‘’“”]/;
 
 /** Stripping the quotes would move a program that has run with them to another chroot, away from its old processes. */
 function quoted(text: string, op: string): InvalidArgumentError {
-  const path = pathPart.exec(text.trim().split(",").at(-1) ?? "")?.[0] ?? "";
-  const where = text.includes("@") ? "a chroot that ends with the closing quote" : describeValue(path);
+  // Only this form of a chroot was accepted between quotes.
+  const path = /^[^/]*(\/[^/,][^,]*)$/.exec(text.trim())?.[1] ?? "";
+  const where = mayHaveSecret.test(text) ? "a chroot that ends with the closing quote" : describeValue(path);
   const advice = quote.test(path)
     ? `. If it was in use, its znodes are under ${where}: to keep using them, remove only the opening quote`
     : "";
@@ -62,7 +64,7 @@ function quoted(text: string, op: string): InvalidArgumentError {
 /** A quote or a space in a chroot is valid, but usually comes from a file of settings. Undefined if there is none. */
 export function chrootWarning(chroot: string): string | undefined {
   if (!quote.test(chroot) && !/\s/.test(chroot)) return undefined;
-  return `the chroot ${chroot.includes("@") ? "" : `${describeValue(chroot)} `}has a quote or a space, which is part of its name`;
+  return `the chroot ${mayHaveSecret.test(chroot) ? "" : `${describeValue(chroot)} `}has a quote or a space, which is part of its name`;
 }
 
 function joinServers(servers: readonly unknown[], op: string): string {

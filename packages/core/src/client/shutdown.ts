@@ -24,7 +24,12 @@ export interface HttpServer {
 }
 
 type HttpRequest = { readonly httpVersionMajor: number };
-type HttpResponse = { readonly headersSent: boolean; setHeader(name: string, value: string): unknown };
+interface HttpResponse {
+  readonly headersSent: boolean;
+  readonly writableEnded: boolean;
+  setHeader(name: string, value: string): unknown;
+  once(event: "close", listener: () => void): unknown;
+}
 
 /** An application that closes its own server, such as a Fastify instance. */
 export interface HttpApp {
@@ -51,6 +56,8 @@ const names: OptionNames<ShutdownOptions> = defineCallOptions({
   minDurationMs: true,
 });
 
+const flushPollMs = 10;
+
 const context = { op: "shutdown", options: names };
 
 interface Owner {
@@ -67,6 +74,11 @@ export class Shutdown {
 
   constructor(client: Owner) {
     this.#client = client;
+  }
+
+  /** Undefined until the first call. Never rejects. */
+  get done(): Promise<void> | undefined {
+    return this.#done;
   }
 
   async start(options: ShutdownOptions): Promise<void> {
@@ -97,11 +109,16 @@ export class Shutdown {
     const msBefore = (steps: number): number =>
       Math.max(0, Math.round(deadline - steps * stepMs - timers.performance.now()));
 
-    for (const server of servers) endKeepAlive(server);
+    const responses = new Set<HttpResponse>();
+    for (const server of servers) endKeepAlive(server, responses);
     // Without a registration, drain() does not wait for a load balancer.
     const serving = servers.some(({ listening }) => listening) && pause(Math.min(minDurationMs, msBefore(3)));
     await Promise.all([client.drain({ timeoutMs: msBefore(3), minDurationMs }), serving]);
 
+    // server.close() takes a connection for idle once its response has ended, although the body is still being sent.
+    while (msBefore(3) > 0 && [...responses].some(({ writableEnded }) => writableEnded)) await pause(flushPollMs);
+    // For the requests that began before the call. 0 would disable the timeout.
+    for (const server of servers) server.keepAliveTimeout = 1;
     const failed = (error: unknown): void => client.logger.error("shutdown() failed to close a server", { error });
     const closed = Promise.all(this.#apps.map((app) => attempted(async () => app.close()).catch(failed)));
     if (!(await resolvesWithin(msBefore(2), closed))) {
@@ -119,12 +136,17 @@ export class Shutdown {
   }
 }
 
-/** Callers must leave their connections before `server.close()` resets one that they are about to use. */
-function endKeepAlive(server: HttpServer): void {
+/**
+ * Callers must leave their connections before `server.close()` resets one that they are about to use.
+ *
+ * @param responses receives each further response until it has been sent
+ */
+function endKeepAlive(server: HttpServer, responses: Set<HttpResponse>): void {
   server.prependListener("request", ({ httpVersionMajor }, response) => {
     if (httpVersionMajor === 1 && !response.headersSent) response.setHeader("connection", "close");
+    responses.add(response);
+    response.once("close", () => responses.delete(response));
   });
-  server.keepAliveTimeout = 1; // for the requests that are already in flight; 0 would disable the timeout
 }
 
 async function resolvesWithin(timeoutMs: number, work: Promise<unknown>): Promise<boolean> {

@@ -183,12 +183,13 @@ describe("a connect string that starts with a quote", () => {
     );
   });
 
-  it("is rejected without advice on znodes if it has no chroot", () => {
-    expect(errorOf('"a,b"').message).toBe("the connect string must not start with a quote; remove the quotes");
+  it.each(['"a,b"', '"dns-srv://a/app"', '"a/app,b/app"'])("is rejected without advice on znodes as %s", (text) => {
+    expect(errorOf(text).message).toBe("the connect string must not start with a quote; remove the quotes");
   });
 
   it("is rejected without showing a password", () => {
     expect(errorOf('"a,me/secret@b"').message).not.toContain("secret");
+    expect(errorOf('"a,b/app?password=secret"').message).not.toContain("secret");
   });
 
   it("keeps its chroot once the opening quote is removed", () => {

@@ -231,3 +231,11 @@ test("queue list and take show the same job id after a retry, an export and an i
   expect((await call(["queue", "list", "/job-id-copy"], server)).stdout).toMatch(new RegExp(` JOB .*\n.* ${jobId} `));
   expect(JSON.parse((await call(["queue", "take", "/job-id-copy", "--json"], server)).stdout)).toMatchObject({ jobId });
 });
+
+test("queue work --until-idle exits with 7 if the time ends in an outage", async () => {
+  await using own = await EmbeddedServer.start();
+  const working = new Call(["queue", "work", "/idle", "--until-idle", "3s", "--", "true"], own);
+  await working.says("working on /idle");
+  await own.close();
+  expect(await working.result).toMatchObject({ status: 7, stderr: expect.stringContaining("no ZooKeeper server") });
+});

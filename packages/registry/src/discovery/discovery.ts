@@ -45,7 +45,7 @@ export interface ServiceSource {
   discover(name: string, options?: ViewOptions): Promise<Pick<Service, "name" | "instances" | "close">>;
   services(options?: CallOptions): Promise<ServiceNames>;
   /**
-   * Whether a view of exactly this name is open and has instances. It can then be discovered again without a server.
+   * Whether a view of exactly this name is open. The service can then be discovered again without a server.
    *
    * @internal
    */
@@ -71,7 +71,7 @@ export class Discovery {
   }
 
   has(name: string): boolean {
-    return [...this.#open].some((open) => open instanceof Service && open.name === name && open.instances.length > 0);
+    return [...this.#open].some((open) => open instanceof Service && open.name === name);
   }
 
   /** The caller checks the names of the options. */

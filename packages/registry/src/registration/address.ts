@@ -39,10 +39,10 @@ const wildcard = /^(?:::ffff:)?0\.0\.0\.0$|^[0:]*::[0:]*$|^0+(?::0+){7}$/i;
 /** Only warns, because callers with their own conventions, or a `uriSpec`, can give such an address a meaning. */
 export function warnIfUnusable({ logger }: Client, name: string, address = ""): void {
   const bare = address.replace(/^\[(.*:.*)\]$/, "$1");
-  const isHost = isIPv6(bare) || !/[\s:/\\@?#,[\]"']/.test(address);
+  const isHost = isIPv6(bare) || /^[\p{L}\p{M}\p{N}._-]+$/u.test(address);
   if (isHost && !wildcard.test(bare)) return;
-  // A URL can have a password or a token.
-  const shown = /[@?#]/.test(address) ? "an address (redacted)" : `the address ${JSON.stringify(address)}`;
+  // A URL can have a password, or a token in its path or query.
+  const shown = /[@?#]|[^:/]\/./.test(address) ? "an address (redacted)" : `the address ${JSON.stringify(address)}`;
   const advice = isHost
     ? 'which other machines cannot reach: omit the "address" option'
     : "which is not a host name or IP address: remove any scheme, port, quotes and spaces";

@@ -126,7 +126,8 @@ export class ServiceHosts {
     const opening = this.#open();
     opening.catch(() => {});
     const name = host.slice(0, host.length - this.#suffix.length);
-    if (this.#registry.hasDiscovered?.(name) === true) return this.#views.of(name, hold);
+    const discovered = this.#registry.hasDiscovered?.(name) === true ? await this.#views.of(name, hold) : undefined;
+    if (discovered !== undefined && discovered.instances.length > 0) return discovered;
     try {
       await opening;
     } catch (error) {

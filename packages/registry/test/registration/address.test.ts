@@ -14,7 +14,17 @@ function withClient(callback: (client: Client, warnings: readonly string[]) => P
 }
 
 const wildcards = ["0.0.0.0", "::", "[::]", "::0", "0:0:0:0:0:0:0:0", "::ffff:0.0.0.0"];
-const malformed = ["a.test:80", "[::1]:80", "http://a.test", "a.test ", "a.test\r", '"a.test"', "a.test,b.test"];
+const malformed = [
+  "a.test:80",
+  "[::1]:80",
+  "http://a.test",
+  "a.test ",
+  "a.test\r",
+  '"a.test"',
+  "a.test,b.test",
+  "*",
+  "$(POD_IP)",
+];
 const usable = ["a.test.", "my_host", "bücher.test", "192.0.2.1", "::1", "[2001:db8::1]", "2001:db8::", "fe80::1%eth0"];
 
 test.for([
@@ -40,11 +50,13 @@ test.for(usable)("register() does not warn of the address %j", (address) =>
   }),
 );
 
-test.for(["http://me:secret@a.test", "http://a.test/?token=secret"])("the warning of %s has no secret", (address) =>
-  withClient(async (client, warnings) => {
-    await new ServiceRegistry(client).register({ name: "orders", address, port: 80 });
-    expect(warnings).toEqual([expect.not.stringContaining("secret")]);
-  }),
+test.for(["http://me:secret@a.test", "http://a.test/?token=secret", "http://a.test/hooks/secret"])(
+  "the warning of %s has no secret",
+  (address) =>
+    withClient(async (client, warnings) => {
+      await new ServiceRegistry(client).register({ name: "orders", address, port: 80 });
+      expect(warnings).toEqual([expect.not.stringContaining("secret")]);
+    }),
 );
 
 test("Dubbo's register() warns of a wildcard", () =>

@@ -80,3 +80,15 @@ test("a discovered name without instances does not hide a service in another cas
   await registry.discover("stock");
   expect(await caller()("stock")).toBe(200);
 });
+
+test("a discovered service whose instances the dispatcher filters out does not hide one in another case", async () => {
+  await registry.register({ name: "stock", address: "127.0.0.1", port: backend.port });
+  await registry.discover("stock");
+  expect(await caller({ filter: ({ name }) => name === "Stock" })("stock")).toBe(200);
+});
+
+test("the first request in an outage reaches a service that was discovered with a filter", async () => {
+  await registry.discover("orders", { filter: () => false });
+  await startOutage();
+  expect(await caller()("orders")).toBe(200);
+});

@@ -99,7 +99,8 @@ export function workOnItems(): Command {
       }
     };
     await out.withoutProgress(work).catch((error: unknown) => {
-      if (!(error instanceof TimeoutError)) throw error;
+      // A timeout with a cause is an outage, which says nothing about the queue.
+      if (!(error instanceof TimeoutError) || error.cause !== undefined) throw error;
     });
     return signal.aborted ? undefined : hasFailed ? ExitStatus.no : ExitStatus.ok;
   });
