@@ -24,7 +24,14 @@ let loadProcess: Host | undefined;
  * of other clients.
  */
 export function httpCommand(openSession: (server: string, base: string) => Promise<LockSession>) {
-  return async (servers: string, base: string, connections: number, keys: number, count: number): Promise<Measured> => {
+  return async (
+    servers: string,
+    base: string,
+    connections: number,
+    keys: number,
+    count: number,
+    percentNew: number,
+  ): Promise<Measured> => {
     const load = (loadProcess ??= nodeHost("http-load", "http-load.ts"));
     const observer = await clientOf(servers, 0);
     const session = await openSession(servers.split(",")[0] ?? servers, base);
@@ -42,7 +49,9 @@ export function httpCommand(openSession: (server: string, base: string) => Promi
     const before = await observer.set(base, null);
     const latenciesUs = new Float64Array(count);
     const result = await measured(latenciesUs, async () => {
-      latenciesUs.set((await load.ask<HttpLatencies>("send", port, base, connections, keys, count)).latenciesUs);
+      latenciesUs.set(
+        (await load.ask<HttpLatencies>("send", port, base, connections, keys, count, percentNew)).latenciesUs,
+      );
       // Closing deletes the unused directories, which is part of the cost of new keys.
       await session.close();
     });

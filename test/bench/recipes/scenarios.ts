@@ -101,14 +101,15 @@ function concurrentConsumers(api: "run()" | "consume() loops"): Scenario[] {
   ];
 }
 
-/** An HTTP server's handler holds the mutex of the request's key: one of 1,000 existing keys, or always a new one. */
+/** An HTTP server's handler holds the mutex of the request's key: one of 1,000 existing keys, or a new one. */
 function httpHandlers(connections: number, count: number): Scenario[] {
   const keys = 1000;
   const name = `lock in an HTTP handler, ${connections} ${connections === 1 ? "connection" : "connections"}`;
   const common = { command: "http", rivals: [], hasFloor: true } as const;
   return [
-    { ...common, name: `${name}, existing keys`, numbers: [connections, keys, count], lockDirectories: keys },
-    { ...common, name: `${name}, new keys`, numbers: [connections, count, count], lockDirectories: "new" },
+    { ...common, name: `${name}, existing keys`, numbers: [connections, keys, count, 0], lockDirectories: keys },
+    { ...common, name: `${name}, 5% new keys`, numbers: [connections, keys, count, 5], lockDirectories: keys },
+    { ...common, name: `${name}, new keys`, numbers: [connections, keys, count, 100], lockDirectories: "new" },
   ];
 }
 

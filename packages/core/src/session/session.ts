@@ -105,6 +105,11 @@ class BatchedOperations extends ZnodeOperations {
     this.defaultAcl = options.acl;
   }
 
+  /** Calls `send` when the current batch of writes is due. */
+  schedule(send: () => void): void {
+    this.#batcher.schedule(send);
+  }
+
   /**
    * Combines the `children()` and `get()` calls that `issue` makes into one request. While connected, it is sent before
    * this method returns.
@@ -118,7 +123,7 @@ const batches = sharedState("session-pools", () => new WeakMap<Session, BatchedO
 
 /**
  * A session's operations with batching, for recipes that run hundreds of instances. Creates and deletes from the same
- * tick are sent as one transaction.
+ * tick, or in a busy session from the same iteration of the event loop, are sent as one transaction.
  */
 export function batched(session: Session): BatchedOperations {
   return batches.get(session) as BatchedOperations;

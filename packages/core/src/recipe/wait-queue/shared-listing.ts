@@ -1,4 +1,3 @@
-import { soon } from "../../async/promises.ts";
 import { onBehalfOf, recordCaller } from "../../diagnostics/callers.ts";
 import { ignoreNoNode } from "../../errors/server-errors.ts";
 import { batched, type Session } from "../../session/session.ts";
@@ -17,7 +16,7 @@ interface ListingCall {
 const pendingListingsOf = sessionLocal((): { batch?: Map<string, ListingCall[]> | undefined } => ({}));
 
 /**
- * Lists a directory once for all calls in the same tick, and batches the listings of different directories. The
+ * Lists a directory once for all calls of one batch of writes, and batches the listings of different directories. The
  * requests follow the callers' earlier requests in the same socket write. Without sharing, n contenders that enqueue
  * concurrently would fetch n listings of n names each.
  *
@@ -25,7 +24,7 @@ const pendingListingsOf = sessionLocal((): { batch?: Map<string, ListingCall[]> 
  */
 export function shareListing(session: Session, directory: string, onSent?: () => void): Promise<Listing> {
   const batch = (pendingListingsOf(session).batch ??= new Map<string, ListingCall[]>());
-  if (batch.size === 0) soon(() => sendListings(session, batch));
+  if (batch.size === 0) batched(session).schedule(() => sendListings(session, batch));
   const calls = batch.get(directory) ?? [];
   batch.set(directory, calls);
   return new Promise((resolve, reject) => {
