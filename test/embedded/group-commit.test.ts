@@ -106,6 +106,24 @@ test.for<[string, (scene: Scene) => unknown]>([
   }),
 );
 
+test("close() leaves no predicted directory whose contender was waiting for its batch", async () => {
+  await using server = await EmbeddedServer.start();
+  await using admin = await connect(server.connectString);
+  const client = await connect(server.connectString);
+  for (const path of ["/new", ...keys]) await admin.create(path, null, { parents: true });
+  for (const index of keys.keys()) await handle(client, `/new/earlier-${index}`);
+  const paths = [...keys, ...keys.map((_, index) => `/new/${index}`)];
+  const outcomes = paths.map((path) => outcomeOf(handle(client, path)));
+  await ownCallback();
+  // A contender outside the batches, as a semaphore's permit is, sends all queued predictions.
+  const options = { mode: "ephemeral-sequential", parents: "container" } as const;
+  outcomes.push(outcomeOf(client.session.create("/locks/0/permit-", null, options).then(() => {})));
+  await client.close();
+  await Promise.all(outcomes);
+  server.reapContainers();
+  expect(await admin.children("/new")).toEqual([]);
+});
+
 afterEach(() => void vi.useRealTimers());
 
 test.for(["a socket", "memory"])("a busy session on %s locks while fake timers stand still", async (kind) => {

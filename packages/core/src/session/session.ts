@@ -101,6 +101,8 @@ class BatchedOperations extends ZnodeOperations {
   constructor(core: SessionCore, options: Omit<ExecutorOptions, "outlivesSession"> & { readonly acl: readonly Acl[] }) {
     super();
     this.#batcher = new WriteBatcher(core);
+    // Their predicted directories may have been sent already, and the servers never delete one that has had no child.
+    core.beforeClose(() => this.#batcher.flush());
     this.executor = new RequestExecutor(core, { ...options, outlivesSession: false, batcher: this.#batcher });
     this.defaultAcl = options.acl;
   }
