@@ -1,9 +1,9 @@
 import type { Client } from "@quorate/core";
-import { ServiceRegistry } from "@quorate/registry";
-import { DubboRegistry } from "@quorate/registry/dubbo";
 import { describe, expect, test, vi } from "vitest";
-import { eventually } from "../support/eventually.ts";
-import { ownServer } from "../support/own-server.ts";
+import { eventually } from "../../../../test/support/eventually.ts";
+import { ownServer } from "../../../../test/support/own-server.ts";
+import { DubboRegistry } from "../../src/dubbo.ts";
+import { ServiceRegistry } from "../../src/index.ts";
 
 const kinds = [
   ["ServiceRegistry", (client: Client) => new ServiceRegistry(client)],

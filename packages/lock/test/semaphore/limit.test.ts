@@ -1,10 +1,10 @@
 import { describe, expect, it, vi } from "vitest";
-import { rejection } from "../../../test/support/fake/turns.ts";
-import type { ZnodeTree } from "../../../test/support/fake/znode-tree.ts";
-import { Semaphore } from "../src/index.ts";
-import { blocked, outcomeOf, serveUntil } from "./support/calls.ts";
-import { type Contender, released, serveAll } from "./support/contender.ts";
-import { withThreeContenders } from "./support/three-contenders.ts";
+import { rejection } from "../../../../test/support/fake/turns.ts";
+import type { ZnodeTree } from "../../../../test/support/fake/znode-tree.ts";
+import { Semaphore } from "../../src/index.ts";
+import { blocked, outcomeOf, serveUntil } from "../support/calls.ts";
+import { type Contender, released, serveAll } from "../support/contender.ts";
+import { withThreeContenders } from "../support/three-contenders.ts";
 
 let tree: ZnodeTree;
 let a: Contender;

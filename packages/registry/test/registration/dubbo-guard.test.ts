@@ -1,8 +1,8 @@
 import { type Client, connect, Permission } from "@quorate/core";
-import { decodeInstance, entryWithEnabled, ServiceRegistry } from "@quorate/registry";
 import { EmbeddedServer } from "@quorate/testing";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { eventually } from "../support/eventually.ts";
+import { eventually } from "../../../../test/support/eventually.ts";
+import { decodeInstance, entryWithEnabled, ServiceRegistry } from "../../src/index.ts";
 
 const dubboClass = "org.apache.dubbo.registry.zookeeper.ZookeeperInstance";
 const metadata = { "dubbo.metadata.revision": "r1" };

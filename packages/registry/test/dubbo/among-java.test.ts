@@ -1,9 +1,9 @@
 import cluster from "node:cluster";
 import { type Client, connect, Permission } from "@quorate/core";
-import { DubboRegistry } from "@quorate/registry/dubbo";
 import { EmbeddedServer } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { eventually } from "../support/eventually.ts";
+import { eventually } from "../../../../test/support/eventually.ts";
+import { DubboRegistry } from "../../src/dubbo.ts";
 
 const name = "demo.Greeter$Iface";
 const encoded = "demo.Greeter%24Iface";

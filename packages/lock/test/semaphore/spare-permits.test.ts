@@ -1,10 +1,10 @@
 import { describe, expect, it, vi } from "vitest";
-import { trackSettled } from "../../../test/support/fake/turns.ts";
-import type { ZnodeTree } from "../../../test/support/fake/znode-tree.ts";
-import { Semaphore, type SemaphoreAcquireOptions, type SemaphoreOptions } from "../src/index.ts";
-import { serveUntil } from "./support/calls.ts";
-import { type Contender, serveAll } from "./support/contender.ts";
-import { withThreeContenders } from "./support/three-contenders.ts";
+import { trackSettled } from "../../../../test/support/fake/turns.ts";
+import type { ZnodeTree } from "../../../../test/support/fake/znode-tree.ts";
+import { Semaphore, type SemaphoreAcquireOptions, type SemaphoreOptions } from "../../src/index.ts";
+import { serveUntil } from "../support/calls.ts";
+import { type Contender, serveAll } from "../support/contender.ts";
+import { withThreeContenders } from "../support/three-contenders.ts";
 
 type Limit = SemaphoreOptions["limit"];
 

@@ -1,7 +1,7 @@
-import { decodeInstance, entryWithEnabled, type RegisterOptions, ServiceRegistry } from "@quorate/registry";
 import { describe, expect, test, vi } from "vitest";
-import { eventually } from "../support/eventually.ts";
-import { ownServer } from "../support/own-server.ts";
+import { eventually } from "../../../../test/support/eventually.ts";
+import { ownServer } from "../../../../test/support/own-server.ts";
+import { decodeInstance, entryWithEnabled, type RegisterOptions, ServiceRegistry } from "../../src/index.ts";
 
 const orders = { name: "orders", id: "one", address: "10.0.0.1", port: 80 };
 const dubboPayload = { "@class": "org.apache.dubbo.registry.zookeeper.ZookeeperInstance" };

@@ -1,6 +1,6 @@
-import { ServiceRegistry } from "@quorate/registry";
 import { zookeeperTest } from "@quorate/testing/vitest";
 import { expect } from "vitest";
+import { ServiceRegistry } from "../src/index.ts";
 
 const test = zookeeperTest();
 

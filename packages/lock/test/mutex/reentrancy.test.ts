@@ -1,7 +1,7 @@
 import { type Lease, LeaseLostError } from "@quorate/core";
 import { beforeEach, describe, expect, it } from "vitest";
-import { flushMicrotasks, rejection, trackSettled } from "../../../test/support/fake/turns.ts";
-import { ReentrantHolds } from "../src/mutex/reentrancy.ts";
+import { flushMicrotasks, rejection, trackSettled } from "../../../../test/support/fake/turns.ts";
+import { ReentrantHolds } from "../../src/mutex/reentrancy.ts";
 
 /** A fake lease that is lost when its controller aborts. */
 function fakeLease(): Lease & { readonly controller: AbortController; releases: number } {

@@ -1,7 +1,7 @@
-import { roundRobin, ServiceRegistry } from "@quorate/registry";
 import { expect, test } from "vitest";
-import { eventually } from "../support/eventually.ts";
-import { ownServer } from "../support/own-server.ts";
+import { eventually } from "../../../../test/support/eventually.ts";
+import { ownServer } from "../../../../test/support/own-server.ts";
+import { roundRobin, ServiceRegistry } from "../../src/index.ts";
 
 const pathOf = (id: string): string => `/services/orders/${id}`;
 const entryOf = (id: string, port: number): string =>

@@ -1,9 +1,9 @@
 import { type Client, connect, Permission } from "@quorate/core";
-import { entryWithEnabled } from "@quorate/registry";
-import { DubboRegistry } from "@quorate/registry/dubbo";
 import { EmbeddedServer } from "@quorate/testing";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { eventually } from "../support/eventually.ts";
+import { eventually } from "../../../../test/support/eventually.ts";
+import { DubboRegistry } from "../../src/dubbo.ts";
+import { entryWithEnabled } from "../../src/index.ts";
 
 let server: EmbeddedServer;
 let client: Client;

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { clientForEach } from "../../core/test/support/client-for-each.ts";
-import { ServiceRegistry } from "../src/index.ts";
+import { clientForEach } from "../../../core/test/support/client-for-each.ts";
+import { ServiceRegistry } from "../../src/index.ts";
 
 const opened = clientForEach();
 

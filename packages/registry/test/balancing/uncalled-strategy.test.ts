@@ -1,9 +1,9 @@
 import { connect } from "@quorate/core";
-import { leastLoaded, random, roundRobin, ServiceRegistry, sticky, weighted } from "@quorate/registry";
-import { DubboRegistry } from "@quorate/registry/dubbo";
-import { createDispatcher } from "@quorate/registry/undici";
 import { EmbeddedServer } from "@quorate/testing";
 import { expect, test } from "vitest";
+import { DubboRegistry } from "../../src/dubbo.ts";
+import { leastLoaded, random, roundRobin, ServiceRegistry, sticky, weighted } from "../../src/index.ts";
+import { createDispatcher } from "../../src/undici.ts";
 
 test.each(Object.entries({ leastLoaded, random, roundRobin, sticky, weighted }))(
   "discover() and the dispatcher reject the strategy %s without its call",
