@@ -29,9 +29,8 @@ export function currentVersion() {
 }
 
 /**
- * The dependencies of a package on the other packages, with the range that each must have. A peer range also accepts
- * later compatible versions: before 1.0 those are the patches of one minor version. Prereleases need not be compatible
- * with each other, so theirs is exact.
+ * The dependencies of a package on the other packages, with the range that each must have. Peers are exact too,
+ * because the packages share `@quorate/core/internal`.
  *
  * @param {Manifest} manifest
  * @param {string} version
@@ -44,7 +43,7 @@ export function internalRanges(manifest, version) {
         field,
         name,
         actual,
-        expected: field === "peerDependencies" && !version.includes("-") ? `^${version}` : version,
+        expected: version,
       })),
   );
 }

@@ -11,11 +11,7 @@ beforeEach(async () => {
   const own = /("@quorate\/[\w-]+": "|^ {2}"version": ")\^?\d[^"]*/gm;
   const manifests = await checkout.run("git", "ls-files", "--others", "packages/*/package.json");
   for (const file of manifests.trim().split("\n")) {
-    await checkout.edit(file, (text) =>
-      text
-        .replace(own, (_, prefix) => `${prefix}0.1.0`)
-        .replace(/"peerDependencies": \{[^}]*/, (peers) => peers.replace(own, (_, prefix) => `${prefix}^0.1.0`)),
-    );
+    await checkout.edit(file, (text) => text.replace(own, (_, prefix) => `${prefix}0.1.0`));
   }
   await checkout.edit("packages/otel/src/version.ts", (text) => text.replace(currentVersion, "0.1.0"));
   await checkout.edit("CHANGELOG.md", () => "# Changelog\n\n## 0.1.0\n\nThe first version.\n");
@@ -26,11 +22,11 @@ afterEach(() => checkout[Symbol.asyncDispose]());
 
 const check = (): Promise<string> => checkout.run("node", "scripts/checks/release-plan.mjs");
 
-async function expectNextVersion(version: string, peerRange = `^${version}`): Promise<void> {
+async function expectNextVersion(version: string): Promise<void> {
   await checkout.run("node", "scripts/set-version.mjs");
   const manifests = await checkout.manifests();
   expect(new Set(manifests.map((manifest) => manifest.version))).toEqual(new Set([version]));
-  const lock = { peerDependencies: { "@quorate/core": peerRange } };
+  const lock = { peerDependencies: { "@quorate/core": version } };
   expect(manifests.find(({ name }) => name === "@quorate/lock")).toMatchObject(lock);
   expect(manifests.find(({ name }) => name === "quorate")).toMatchObject({
     dependencies: { "@quorate/core": version },
@@ -59,9 +55,9 @@ test.for([
 test("set-version goes through 0.2.0-rc.0 and 0.2.0-rc.1 to 0.2.0 in prerelease mode", async () => {
   await checkout.run("npx", "--no", "changeset", "pre", "enter", "rc");
   await checkout.addChangeset("@quorate/core", "minor", "A feature.");
-  await expectNextVersion("0.2.0-rc.0", "0.2.0-rc.0");
+  await expectNextVersion("0.2.0-rc.0");
   await checkout.addChangeset("@quorate/lock", "patch", "A fix.");
-  await expectNextVersion("0.2.0-rc.1", "0.2.0-rc.1");
+  await expectNextVersion("0.2.0-rc.1");
   await checkout.run("npx", "--no", "changeset", "pre", "exit");
   await expectNextVersion("0.2.0");
   const [feature, fix] = ["- `@quorate/core`: A feature.\n", "- `@quorate/lock`: A fix.\n"];
@@ -90,13 +86,13 @@ test("check:release reports a wrong version, range and publishConfig, and a miss
   await checkout.edit("packages/lock/package.json", (text) =>
     text
       .replace('"version": "0.1.0"', '"version": "0.0.0"')
-      .replace('"^0.1.0"', '"0.x"')
+      .replace(/("peerDependencies": \{\s*"@quorate\/core": )"0.1.0"/, '$1"0.x"')
       .replace('"access": "public"', '"access": "public", "provenance": true'),
   );
   await rm(join(checkout.directory, "packages/lock/LICENSE"));
   const failure = check();
   await expect(failure).rejects.toThrow("packages/lock/package.json: version must be 0.1.0, got 0.0.0");
-  await expect(failure).rejects.toThrow("@quorate/core in peerDependencies must be ^0.1.0, got 0.x");
+  await expect(failure).rejects.toThrow("@quorate/core in peerDependencies must be 0.1.0, got 0.x");
   await expect(failure).rejects.toThrow("publishConfig must be");
   await expect(failure).rejects.toThrow("packages/lock/LICENSE is missing");
 });

@@ -2,10 +2,7 @@ import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { typeErrors } from "../docs/compile.ts";
 
-/**
- * The names that any release exports, by import specifier. For `@quorate/core/internal`, these are the names that the
- * packages of this minor version import, because they accept any later core of that version.
- */
+/** The names that any release exports, by import specifier. */
 const released: Record<string, { values: string[]; types: string[] }> = JSON.parse(
   readFileSync(new URL("exports.json", import.meta.url), "utf8"),
 );
