@@ -4,6 +4,13 @@
  *
  * This only ends waits early. Each waiter also waits for its turn, and `Permits.take()` alone decides what is granted.
  *
+ * A session counts the free permits when a call enqueues, and when the nearest waiter that blocks its oldest call leaves.
+ * It does not watch the permits, and a waiter that is taking its permits counts twice. So after a stalled waiter, a call
+ * can wait for its turn although permits are spare.
+ *
+ * A concurrent try or a lowered limit can remove the permits that a waiter has left for an earlier request, which keeps
+ * its position. A try for several permits enqueues, so it can fail until the admitted waiters' znodes are deleted.
+ *
  * @module
  */
 import type { Session } from "@quorate/core";
