@@ -61,6 +61,8 @@ export const lines: Readonly<Record<string, Line>> = {
   "npm start --workspace examples/hot-config": { inRepository: true, shows: /updated limits/ },
   "npm start --workspace examples/http-services": { inRepository: true, shows: /Hello Ada/ },
   "npm start --workspace examples/service-tests -- embedded": { inRepository: true, shows: /4 passed/ },
+  // Only packing records a commit.
+  "node -p \"require('@quorate/core/package.json').gitHead\"": { inRepository: true, shows: /^undefined\n$/ },
   "quorate get /config/app": { shows: /^\{"limit":10\}$/ },
   "quorate tree / --data": { shows: /app {2}\{"limit":10\}\n/ },
   "quorate lock /locks/report -- sh -c 'echo \"my token is $QUORATE_FENCING_TOKEN\"'": { shows: /^my token is \d+\n$/ },
@@ -201,6 +203,7 @@ export const notRun: readonly (readonly [line: RegExp, reason: string])[] = [
   [/^(npm run|(npx )?quorate) demo$/, "20 seconds: test/command/demo.test.ts runs it"],
   [/"\$(BACKUP|DATA_DIR|LOG_DIR)\b/, "needs the files of real servers: test/faults/restore.test.ts runs it"],
   [/^npx quorate config \w+ \/config\/checkout\b/, "needs a reporting watcher: config-rollout.test.ts runs it"],
+  [/^git rev-list /, "needs the full history, which a shallow clone or a source archive lacks"],
   [/^npx quorate dev$/, "listens on a fixed port: the command's tests run it on a free one"],
   [/^(npx )?quorate ensemble (up|down)$/, "three servers in containers: test/command/ensemble.test.ts runs it"],
 ];

@@ -108,6 +108,7 @@ async function detectRestore(session: ResumedSession): Promise<History> {
 /**
  * A write after the disconnect proves nothing, because it may have followed a restore. An idle session sees no zxids, but
  * a restored ensemble starts a new epoch, so the rest of the last known epoch counts too. A standalone server has none.
+ * Zxids can repeat, and so hide a restore, if the server is standalone or the backup is from before the last election.
  */
 function historyAt({ ephemerals: { lastDeletion } }: ResumedSession, pzxid: bigint | undefined): History {
   if (lastDeletion === undefined || pzxid === undefined) return "unknown";

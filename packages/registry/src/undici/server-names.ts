@@ -35,7 +35,8 @@ interface Probe {
 /**
  * Accepts a certificate for the URL's name or for the instance's address. A request can choose only one name to verify,
  * and the TLS options belong to the dispatcher that sends it. So a failed handshake is retried once with the other name.
- * After a name has worked, that takes a certificate error.
+ * After a name has worked, that takes a certificate error, which includes an `unrecognized_name` alert and the caller's
+ * own errors from `checkServerIdentity`, a connector or an interceptor. A reset is then a failure to connect.
  *
  * A pool with a connection limit can lose the requests in its queue when a handshake fails. So until an instance's name
  * is known, only one request at a time is passed to its origin.
