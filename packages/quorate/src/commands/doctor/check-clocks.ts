@@ -2,7 +2,7 @@ import { type ConnectOptions, connect, formatServer } from "@quorate/core";
 import { hex } from "@quorate/core/internal";
 import { fourLetterWord, type ServerQuery, WordForbiddenError } from "@quorate/inspector/parts";
 import { formatDuration, parseHttpDate, wallClockMs } from "../../cli/time.ts";
-import { type Finding, ok, warning } from "./findings.ts";
+import { type Finding, note, ok, warning } from "./findings.ts";
 
 export interface MeasuredClock {
   readonly server: string;
@@ -105,9 +105,8 @@ const remedy = "set up NTP: leases do not depend on clocks, but logs, TTL znodes
 export function clockFindings(clocks: readonly MeasuredClock[]): Finding[] {
   const known = clocks.flatMap(({ server, aheadMs, by }) => (aheadMs === undefined ? [] : [{ server, aheadMs, by }]));
   const unknown = clocks.filter(({ aheadMs }) => aheadMs === undefined);
-  const notMeasured = unknown.map(({ server, reason = "" }) => ok("clocks", `not measured at ${server}: ${reason}`));
-  if (known.length === 0) return notMeasured;
-  return [compareClocks(known), ...notMeasured];
+  const notMeasured = unknown.map(({ server, reason = "" }) => note("clocks", `not measured at ${server}: ${reason}`));
+  return known.length === 0 ? notMeasured : [compareClocks(known), ...notMeasured];
 }
 
 function compareClocks(known: readonly { server: string; aheadMs: number; by: string | undefined }[]): Finding {

@@ -3,7 +3,7 @@ import { fourLetterWord, type ServerQuery } from "@quorate/inspector/parts";
 import { formatDurationOption } from "../../cli/option-values.ts";
 import { messageOf } from "../../cli/output.ts";
 import { formatDuration } from "../../cli/time.ts";
-import { type Finding, ok } from "./findings.ts";
+import { type Finding, note, ok } from "./findings.ts";
 
 const check = "partition";
 
@@ -29,7 +29,7 @@ export function partitionFinding(
     .filter(({ tickMs }) => tickMs > 0);
   if (known.length === 0) {
     const cause = responses[0]?.status === "rejected" ? messageOf(responses[0].reason) : "conf does not list them";
-    return ok(check, `cannot read tickTime and syncLimit, so the possible overlap of holders is unknown: ${cause}`);
+    return note(check, `cannot read tickTime and syncLimit, so the possible overlap of holders is unknown: ${cause}`);
   }
   if (known.every(({ syncLimit }) => syncLimit === 0)) {
     return ok(check, "a standalone server has no partitions between servers, in which holders could overlap");
@@ -42,10 +42,8 @@ export function partitionFinding(
   if (overlapMs <= 0) return ok(check, `holders do not overlap if a server is cut off (${settings})`);
   const safeTimeoutMs = Math.max(timeoutMs, 2.5 * cutOffMs);
   const [timeout, margin] = [safeTimeoutMs, cutOffMs + safeTimeoutMs / 6].map(Math.ceil).map(formatDurationOption);
-  return {
-    ...ok(check, `holders can overlap for up to ${formatDuration(overlapMs)} if a server is cut off (${settings})`),
-    advice: `fence their writes, or use a session timeout of ${timeout} and a margin of ${margin}`,
-  };
+  const found = `holders can overlap for up to ${formatDuration(overlapMs)} if a server is cut off (${settings})`;
+  return note(check, found, `fence their writes, or use a session timeout of ${timeout} and a margin of ${margin}`);
 }
 
 /** 0 if the setting is missing. */

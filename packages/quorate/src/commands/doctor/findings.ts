@@ -1,14 +1,17 @@
 /** The result of one check. */
 export interface Finding {
   readonly check: string;
-  readonly verdict: "ok" | "warning" | "problem";
+  readonly verdict: "ok" | "note" | "warning" | "problem";
   readonly found: string;
-  /** The remedy. */
-  readonly advice?: string;
+  readonly advice?: string | undefined;
 }
 
 export function ok(check: string, found: string): Finding {
   return { check, verdict: "ok", found };
+}
+
+export function note(check: string, found: string, advice?: string): Finding {
+  return { check, verdict: "note", found, advice };
 }
 
 export function warning(check: string, found: string, advice: string): Finding {

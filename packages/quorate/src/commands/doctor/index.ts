@@ -53,7 +53,8 @@ export function doctor(): Command {
   return setAction<[], Options>(command, async (run, _args, options) => {
     const findings = await examine(run, options);
     const hasProblem = findings.some(({ verdict }) => verdict === "problem");
-    run.out.result({ healthy: !hasProblem, findings }, () => print(run, findings));
+    const forJson = findings.map((each) => (each.verdict === "note" ? { ...each, verdict: "ok" } : each));
+    run.out.result({ healthy: !hasProblem, findings: forJson }, () => print(run, findings));
     return hasProblem ? ExitStatus.no : ExitStatus.ok;
   });
 }
@@ -65,14 +66,13 @@ async function examine(run: Run, options: Options): Promise<Finding[]> {
   const servers = await resolveServers(options.connect);
   const queries = servers.map((server) => ({ server, tls, timeoutMs: options.timeout, signal }));
   const findings = await out.progress("querying the servers", checkServers(queries));
-  const inside = await examineSession(run, options, queries);
+  findings.push(...(await examineSession(run, options, queries)));
   // The remaining checks need a session.
-  if (inside.some(({ check, verdict }) => check === "session" && verdict === "problem"))
-    return [...findings, ...inside];
+  if (findings.some(({ check, verdict }) => check === "session" && verdict === "problem")) return findings;
   const { clockFindings, measureClock } = await import("./check-clocks.ts");
   const connectOptions = await connectOptionsOf(options);
   const measuring = Promise.all(queries.map((query) => measureClock(query, connectOptions, options.adminPort)));
-  return [...findings, ...inside, ...clockFindings(await out.progress("comparing clocks", measuring))];
+  return [...findings, ...clockFindings(await out.progress("comparing clocks", measuring))];
 }
 
 async function examineSession(run: Run, options: Options, queries: readonly ServerQuery[]): Promise<Finding[]> {
@@ -102,7 +102,7 @@ async function examineSession(run: Run, options: Options, queries: readonly Serv
 
 function print({ out }: Run, findings: readonly Finding[]): void {
   const { dim, green, red, yellow } = out.colors;
-  const marks = { ok: green("ok     "), warning: yellow("warning"), problem: red("problem") };
+  const marks = { ok: green("ok     "), note: "note   ", warning: yellow("warning"), problem: red("problem") };
   const width = Math.max(...findings.map(({ check }) => check.length));
   for (const { check, verdict, found, advice } of findings) {
     out.line(`${marks[verdict]}  ${check.padEnd(width)}  ${safeLine(found)}`);

@@ -30,9 +30,9 @@ describe("clockFindings()", () => {
     expect(clockFindings([clock("a", -5000)])).toMatchObject([{ found: expect.stringContaining("ahead of") }]);
   });
 
-  test("reports an unmeasured clock without a warning", () => {
+  test("reports an unmeasured clock as a note", () => {
     expect(clockFindings([{ server: "a", reason: "no answer" }])).toEqual([
-      { check: "clocks", verdict: "ok", found: "not measured at a: no answer" },
+      { check: "clocks", verdict: "note", found: "not measured at a: no answer" },
     ]);
     expect(clockFindings([clock("a", 0), { server: "b", reason: "no answer" }])).toHaveLength(2);
   });

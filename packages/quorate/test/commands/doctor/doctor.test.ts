@@ -1,3 +1,5 @@
+import { once } from "node:events";
+import { type AddressInfo, createConnection, createServer } from "node:net";
 import { networkInterfaces } from "node:os";
 import { connect } from "@quorate/core";
 import { EmbeddedServer } from "@quorate/testing";
@@ -56,4 +58,39 @@ test.skipIf(!hasIPv6)("doctor checks a server at an IPv6 address and prints it i
   expect(status).toBe(0);
   expect(stdout).toMatch(/^\w+ +server \[::1\]:\d+ +standalone/m);
   expect(stdout).toMatch(/^ok +clocks +1 of the servers/m);
+});
+
+test("doctor prints a possible overlap and an unmeasured clock as notes, which are ok in JSON", async () => {
+  await using server = await EmbeddedServer.start();
+  await using closedPort = await refusingPort();
+  // The settings of an ensemble, and a list of connections without the doctor's own.
+  const responses = new Map([
+    ["conf", "tickTime=2000\nsyncLimit=5\n"],
+    ["cons", "\n"],
+  ]);
+  await using proxy = createServer((socket) => {
+    socket.on("error", () => {});
+    socket.once("data", (first) => {
+      const response = responses.get(String(first).trim());
+      if (response !== undefined) return void socket.end(response);
+      const upstream = createConnection(server.port, "127.0.0.1").on("error", () => socket.destroy());
+      upstream.write(first);
+      socket.pipe(upstream).pipe(socket);
+    });
+  });
+  await once(proxy.listen(0, "127.0.0.1"), "listening");
+  const address = `127.0.0.1:${(proxy.address() as AddressInfo).port}`;
+  const doctor = ["doctor", "--connect", address, "--admin-port", String(closedPort.port)];
+
+  const { status, stdout } = await call(doctor, server);
+  expect(status).toBe(0);
+  expect(stdout).toMatch(/^note +partition +holders can overlap .*\n +fence their writes/m);
+  expect(stdout).toMatch(/^note +clocks +not measured/m);
+  expect(JSON.parse((await call([...doctor, "--json"], server)).stdout)).toEqual({
+    healthy: true,
+    findings: expect.arrayContaining([
+      { check: "partition", verdict: "ok", found: expect.stringContaining("can overlap"), advice: expect.any(String) },
+      { check: "clocks", verdict: "ok", found: expect.stringContaining("not measured") },
+    ]),
+  });
 });

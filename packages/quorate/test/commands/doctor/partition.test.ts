@@ -6,18 +6,18 @@ const usual = conf("tickTime=2000\ninitLimit=10\nsyncLimit=5\n");
 const forbidden = { status: "rejected", reason: new Error("conf is not allowed") } as const;
 
 test.each([
-  ["up to 11.2 s", [usual], 10_000, undefined],
-  ["do not overlap", [usual], 24_000, 16_000],
-  ["up to 1.0 s", [usual], 24_000, 15_000],
-  ["up to 5.0 s if a server is cut off (timeout 12.0 s, margin 9.0 s", [usual], 12_000, 16_000],
-  ["up to 10.0 s", [usual, conf("tickTime=2000\r\nsyncLimit=10\r\n")], 24_000, 16_000],
-  ["settings of 1 of 2 servers", [forbidden, usual], 24_000, 16_000],
-  ["is unknown: conf is not allowed", [forbidden], 10_000, undefined],
-  ["is unknown: conf does not list them", [conf("server_id=1\n")], 10_000, undefined],
-  ["a standalone server", [conf("tickTime=2000\n")], 10_000, undefined],
-])("partitionFinding() reports %j without a warning", (text, responses, timeoutMs, requestedMarginMs) => {
+  ["up to 11.2 s", "note", [usual], 10_000, undefined],
+  ["do not overlap", "ok", [usual], 24_000, 16_000],
+  ["up to 1.0 s", "note", [usual], 24_000, 15_000],
+  ["up to 5.0 s if a server is cut off (timeout 12.0 s, margin 9.0 s", "note", [usual], 12_000, 16_000],
+  ["up to 10.0 s", "note", [usual, conf("tickTime=2000\r\nsyncLimit=10\r\n")], 24_000, 16_000],
+  ["settings of 1 of 2 servers", "ok", [forbidden, usual], 24_000, 16_000],
+  ["is unknown: conf is not allowed", "note", [forbidden], 10_000, undefined],
+  ["is unknown: conf does not list them", "note", [conf("server_id=1\n")], 10_000, undefined],
+  ["a standalone server", "ok", [conf("tickTime=2000\n")], 10_000, undefined],
+])("partitionFinding() reports %j with the verdict %j", (text, verdict, responses, timeoutMs, requestedMarginMs) => {
   expect(partitionFinding(responses, { timeoutMs, requestedMarginMs })).toMatchObject({
-    verdict: "ok",
+    verdict,
     found: expect.stringContaining(text),
   });
 });
