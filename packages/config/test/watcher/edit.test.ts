@@ -129,3 +129,19 @@ test("edit() and the other methods reject null options with INVALID_ARGUMENT", a
     await expect(call(), String(call)).rejects.toMatchObject({ code: "INVALID_ARGUMENT" });
   }
 });
+
+test.for([
+  { codec: "json", text: '{"timeout":5}', message: "size: NaN cannot be written in this format" },
+  { codec: "yaml", text: "timeout: 5\n", message: "size: Invalid input: expected number, received NaN" },
+] as const)(
+  "edit() reports NaN computed from a key that the $codec document lacks",
+  async ({ codec, text, message }) => {
+    await client.create("/app", text);
+    await using config = await ConfigWatcher.open(client, "/app", { codec, schema });
+    const editing = config.edit<{ timeout: number; size: number }>((draft) => {
+      draft.size += 1;
+    });
+    await expect(editing).rejects.toThrow(message);
+    expect(await stored()).toBe(text);
+  },
+);

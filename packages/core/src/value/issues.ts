@@ -105,7 +105,7 @@ function runsOf(text: string): string[] {
   return Array.from({ length: text.length - runLength + 1 }, (_, at) => text.slice(at, at + runLength));
 }
 
-/** Visits bytes unchanged, and dates and numbers as strings. */
+/** Visits bytes unchanged, and dates and numbers as strings. Skips NaN, which is not a secret. */
 function forEachLeaf(item: unknown, seen: Set<object>, visit: (leaf: string | Uint8Array) => void): void {
   if (types.isUint8Array(item)) visit(item);
   else if (types.isDate(item)) {
@@ -116,5 +116,5 @@ function forEachLeaf(item: unknown, seen: Set<object>, visit: (leaf: string | Ui
     seen.add(item);
     const items: Iterable<unknown> = types.isMap(item) || types.isSet(item) ? item : Object.values(item);
     for (const inner of items) forEachLeaf(inner, seen, visit);
-  } else if (typeof item === "string" || typeof item === "number" || typeof item === "bigint") visit(String(item));
+  } else if (["string", "number", "bigint"].includes(typeof item) && !Number.isNaN(item)) visit(String(item));
 }

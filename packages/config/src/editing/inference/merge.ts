@@ -201,7 +201,7 @@ class Merge {
       written = Object.is(next, -0) ? 0 : this.#update.syntax.normalize(next);
     } catch {
       throw new (types.isMap(next) || types.isSet(next) ? UnknownFormError : EditError)(
-        "cannot be written in this format",
+        `${Number.isNaN(next) ? "NaN " : ""}cannot be written in this format`,
         path,
       );
     }
