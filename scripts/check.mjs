@@ -12,7 +12,7 @@ const { scripts } = JSON.parse(readFileSync("package.json", "utf8"));
 /** The checks in one row run sequentially, because the package check needs the declarations that `tsc` writes. */
 const lines = [
   ["check:types", "check:packages"],
-  ["check:unused", "check:release"],
+  ["check:unused", "check:options", "check:release"],
   ["check:lint", "check:format"],
 ];
 

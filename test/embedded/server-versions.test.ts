@@ -120,6 +120,7 @@ test("the client detects upgrades and downgrades at the same address", async () 
     found.push(`${client.serverVersion}`);
     await client.create("/works");
   }
+  // The client infers a minimum version from the requests that a server supports, and 3.7 added the last of them.
   expect(found).toEqual(["3.4", "3.7", "3.6", "3.4", "3.4", "3.7"]);
 });
 

@@ -219,7 +219,7 @@ describe.for(Object.entries({ ...kinds, ReadWriteLock: readWriteLock }))("overla
     return earlier.reduce((sum, call) => sum + call.permits * (call.waits ? 2 : 1), 1) > kind.limit;
   }
 
-  it.for([2, 20])("are granted and refused as in memory, in new and existing directories, %i ms away", (roundTripMs) =>
+  it.for([2, 20])("match an in-memory lock, with a round trip of %i ms", (roundTripMs) =>
     simulate(runs(12), async (world) => {
       const [client] = (await connectAll(world, 1, roundTripMs)) as [Client];
       const gaps = pick([[0], [0, 0, 0, roundTripMs / 2, roundTripMs * 1.5]]);

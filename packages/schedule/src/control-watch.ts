@@ -2,7 +2,10 @@ import type { Session } from "@quorate/core";
 import { pause, transientRetryDelayMs, watchOnce } from "@quorate/core/internal";
 import { controlPath } from "./control.ts";
 
-/** Watches the `control` znode for one call of `run()`. It sends no requests while the znode does not change. */
+/**
+ * Watches the `control` znode for one call of `run()`. It sends no requests while the znode does not change. It needs no
+ * poll for an event that an ACL change has dropped: the participant's waits are limited, and it reads `control` after each.
+ */
 export class ControlWatch {
   readonly #path: string;
   #current: { readonly session: Session; readonly changed: AbortSignal; readonly stop: () => void } | undefined;

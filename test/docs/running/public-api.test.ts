@@ -1,64 +1,6 @@
-import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { expect, test } from "vitest";
-// TypeScript 7 has no stable API, so this is the compiler that builds the site.
-import ts from "../../../docs/node_modules/typescript/lib/typescript.js";
-import { mayIgnore, safetyOptions } from "../../../packages/core/src/arguments/foreign-options.ts";
-
-const configFile = resolve("docs/theme/tsconfig.api.json");
-const config = ts.parseJsonConfigFileContent(
-  JSON.parse(readFileSync(configFile, "utf8")),
-  ts.sys,
-  resolve("docs/theme"),
-);
-const program = ts.createProgram(config.fileNames, config.options);
-const checker = program.getTypeChecker();
-
-const isOwn = ({ fileName }: ts.SourceFile): boolean => /\/packages\/\w+\/src\//.test(fileName);
-
-function descendants(node: ts.Node, isSkipped: (node: ts.Node) => boolean = () => false): ts.Node[] {
-  const found: ts.Node[] = [];
-  const visit = (inner: ts.Node): void => {
-    if (isSkipped(inner)) return;
-    found.push(inner);
-    inner.forEachChild(visit);
-  };
-  visit(node);
-  return found;
-}
-
-/** These tables describe an object inside an option, such as `retry: { retries }`, which no other call receives. */
-const nestedTables = [
-  "config/src/options.ts historyNames",
-  "config/src/tree/spring-contexts.ts settingNames",
-  "core/src/recipe/keep-alive/health-check.ts healthCheckOptions",
-  "core/src/retry/backoff.ts backoffNames",
-  "core/src/retry/retry-policy.ts retryOptions",
-  "core/src/wire/wire-driver.ts driverOptions",
-  "core/src/znode/acl.ts digestAclNames",
-  "kerberos/src/options.ts optionNames",
-  "registry/src/balancing/ejection.ts policyNames",
-  "registry/src/balancing/filter.ts criteriaNames",
-  "testing/src/embedded/keeper/options.ts keeperOptions",
-  "testing/src/ensemble/options.ts tlsNames",
-  "testing/src/proxy/reply-drop.ts matchNames",
-];
-
-test("foreign-options.ts knows every option of every package", () => {
-  const options = program
-    .getSourceFiles()
-    .filter(isOwn)
-    .flatMap((file) => descendants(file).filter(ts.isCallExpression))
-    .filter(({ expression }) => /^define(Call)?Options$/.test(expression.getText()))
-    .flatMap(({ parent, arguments: [names] }) => {
-      const variable = ts.isVariableDeclaration(parent) ? parent.name.getText() : "";
-      const table = `${parent.getSourceFile().fileName.replace(/.*\/packages\//, "")} ${variable}`;
-      if (names === undefined || nestedTables.includes(table)) return [];
-      return checker.getPropertiesOfType(checker.getTypeAtLocation(names)).map(({ name }) => ({ table, name }));
-    });
-  expect(options.map(({ name }) => name)).toContain("closeOnExit");
-  expect(options.filter(({ name }) => !mayIgnore("exists", name) && !safetyOptions.has(name))).toEqual([]);
-});
+import { checker, descendants, isOwn, program, ts } from "../api-program.ts";
 
 function resolved(symbol: ts.Symbol): ts.Symbol {
   return symbol.flags & ts.SymbolFlags.Alias ? checker.getAliasedSymbol(symbol) : symbol;

@@ -3,7 +3,7 @@ import { joinPath, onAbort, parentPath, pause, reportsPathOf, timers } from "@qu
 import { deleteOwnNode, ignoreNoNode, isConflict, retryInSession } from "@quorate/core/recipe";
 import { hasHiddenDigests } from "../history/store.ts";
 import type { LiveConfig } from "../live/live-config.ts";
-import type { NodeOrigin } from "../watcher/node-state.ts";
+import type { NodeOrigin } from "../live/node-state.ts";
 import { type Report, reportLimits } from "./reports.ts";
 
 type Live = LiveConfig<unknown, NodeOrigin>;

@@ -4,7 +4,7 @@ import type { CodecName } from "../../src/codecs.ts";
 import { loadCodec } from "../../src/codecs.ts";
 import { ConfigInvalidError } from "../../src/errors.ts";
 import { ConfigFormat } from "../../src/instances.ts";
-import { planEdit, planUpdate } from "../../src/watcher/plan-update.ts";
+import { planEdit, planUpdate } from "../../src/writing/plan-update.ts";
 
 // oxlint-disable-next-line typescript/no-explicit-any -- the tests mutate documents of any shape
 export type Change = (draft: any) => unknown;

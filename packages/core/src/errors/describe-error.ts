@@ -26,7 +26,7 @@ interface Traversal {
   visits: number;
 }
 
-/** Renders a part of a description in at most this length. */
+/** Renders one part in at most `maxLength` characters. */
 type Part = (maxLength: number) => string;
 
 function describeChain(error: unknown, maxLength: number, traversal: Traversal, depth: number): string {

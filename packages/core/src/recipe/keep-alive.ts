@@ -170,7 +170,7 @@ export class EphemeralNode implements AsyncDisposable {
   }
 }
 
-/** The state's error, if it is permanent. */
+/** The error that makes `keep()` reject. */
 function permanentErrorOf(state: NodeState): Error | undefined {
   if (state.kind !== "absent" || state.error === undefined) return undefined;
   return state.reason === "occupied" || isPermanentError(state.error) ? state.error : undefined;

@@ -29,8 +29,10 @@ export interface LastDeletion {
   readonly untilZxid: bigint;
 }
 
+/** A caller is waiting for capacity, so the first check is soon. A check can list a megabyte, so the interval doubles. */
 const firstPollMs = 500;
 const lastPollMs = 30_000;
+/** Bounds the memory, and the directories that the restore check lists on servers that cannot list ephemeral znodes. */
 const maxRecentlyDeleted = 1_000;
 
 /**

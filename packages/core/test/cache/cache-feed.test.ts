@@ -454,7 +454,7 @@ describe("a CacheFeed without read permission", () => {
     [{ ...presence, maxDepth: 1 }, "/r/a", []],
     [{ ...presence, data: true }, "/r", []],
     [{ ...presence, root: "/" }, "/", []],
-  ])("in the scope %j for %s watches the child lists %j", async (scope, denied, lists) => {
+  ])("with scope %j and %s unreadable, watches the children of %j", async (scope, denied, lists) => {
     const cache = await load(["/", ...pair], scope, [denied]);
     expect(cache.watchedLists).toEqual(lists);
     expect(cache.feed.isStale).toBe(false);

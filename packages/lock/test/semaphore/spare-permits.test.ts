@@ -397,6 +397,25 @@ describe("a call that times out while permits are spare", () => {
     await serve();
   });
 
+  it("is not overtaken by a later call in its turn while it still takes its permit", async () => {
+    const held = Array.from({ length: 7 }, () => tree.create("/s/leases/lease-", sequential).path);
+    const earlier = [stalled(9), stalled(9), stalled(9)];
+    acquire(9, { timeoutMs: 50 });
+    await serve();
+    for (const permit of held) tree.delete(permit);
+    await vi.advanceTimersByTimeAsync(50);
+    await serveUntil(a, "create2", "/s/leases/");
+    const { path } = (a.session.open[0] ?? expect.fail("no create")).operation as { path: string };
+    for (const waiter of earlier) tree.delete(waiter);
+    acquire(9);
+    for (let attempt = 0; attempt < 3; attempt++) {
+      await serveUntil(a, "create2", path);
+      await a.session.respondWithError(noNode);
+    }
+    await serve();
+    expect(grants).toEqual([0, 1]);
+  });
+
   it("is granted in its turn if that comes while it is leaving", async () => {
     const earlier = [stalled(1), stalled(1)];
     acquire(1, { timeoutMs: 50 });

@@ -51,7 +51,7 @@ export function decodeInstance<Payload>(
     // Spring Cloud registers 0 for a missing port.
     port: read("port", isPortOrZero, "a port") || undefined,
     sslPort: read("sslPort", isPortOrZero, "a port") || undefined,
-    payload: validPayload(fromJava(fields["payload"]) ?? undefined, schema, { op: "discover", path }),
+    payload: checkedPayload(fromJava(fields["payload"]) ?? undefined, schema, { op: "discover", path }),
     registrationTimeUTC: read("registrationTimeUTC", isNumber, "a number") ?? 0,
     serviceType,
     uriSpec: read("uriSpec", isUriSpec, "a URI specification"),
@@ -222,7 +222,7 @@ function jsonOf(payload: unknown, path: string, op: string): unknown {
 export type PayloadSchema<Payload = unknown, Input = unknown> = StandardSchemaV1<Input, Payload>;
 
 /** @throws InvalidEntryError */
-export function validPayload<Payload>(
+export function checkedPayload<Payload>(
   payload: unknown,
   schema: PayloadSchema<Payload> | undefined,
   context: { readonly op: string; readonly path: string },

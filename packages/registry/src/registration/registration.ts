@@ -18,7 +18,7 @@ import {
   validatePath,
 } from "@quorate/core/internal";
 import { type CallOptions, EphemeralNode } from "@quorate/core/recipe";
-import { type PayloadSchema, validPayload } from "../entry/entry.ts";
+import { checkedPayload, type PayloadSchema } from "../entry/entry.ts";
 import { isDubboPayload } from "../entry/java-payload.ts";
 import { type ServiceInstance, type ServiceType, serviceTypes, type UriSpec } from "../entry/service-instance.ts";
 import { parseUriSpec } from "../entry/uri.ts";
@@ -351,7 +351,7 @@ function changedInstance<Payload>(
     throw invalidArgument("address", "a host name or IP address", address, context);
   }
   if (typeof enabled !== "boolean") throw invalidArgument("enabled", "a boolean", enabled, context);
-  validPayload(payload, schema, { op, path });
+  checkedPayload(payload, schema, { op, path });
   return {
     ...instance,
     address,

@@ -38,6 +38,7 @@ interface PendingStep {
   reject(error: unknown): void;
 }
 
+/** One failed step fails its whole transaction, so this bounds the work that is sent again. */
 const maxBatchSteps = 128;
 
 /**

@@ -9,7 +9,10 @@ export interface DirectoryListingOptions {
   intervalMs(count: number): number;
 }
 
-/** Lists a directory again after each change, for servers whose watch events do not name the child. */
+/**
+ * Lists a directory again after each change, for servers whose watch events do not name the child. It needs no poll after
+ * an ACL change: of those servers, a queue supports only ClickHouse Keeper, whose events need no read permission.
+ */
 export class DirectoryListing {
   readonly #client: Client;
   readonly #path: string;

@@ -114,7 +114,10 @@ export class SuspectGate {
     return inPlace === 1 && remaining >= spareAttempts ? "shared" : "single";
   }
 
-  /** The refund never rejects, and waits only briefly. If it fails, as at a hard quota, the attempt counts. */
+  /**
+   * Sets `job.refund`. Call the returned function once the item is claimed. The refund never rejects, and waits only
+   * briefly. If it fails, as at a hard quota, the attempt counts.
+   */
   #refundOnDemand(job: Job, { session, item, path, znode }: ReadItem): () => void {
     const { layout } = this.#parts;
     const claim = claimPath(layout, item);

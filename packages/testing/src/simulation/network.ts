@@ -122,7 +122,7 @@ class Connection {
     this.#toServer(() => {
       if (!this.#isOpen.client || !this.#isOpen.server) return;
       this.#server = ends.accept(this.serverEnd);
-      if (this.#server === undefined) this.#reset("connect ECONNREFUSED");
+      if (this.#server === undefined) this.#closeServerEnd("connect ECONNREFUSED");
       else ends.toClient.send(() => this.#isOpen.client && ends.events.open());
     });
     if (!ends.server.isAlive) ends.toClient.send(() => this.#closeClient("connect ECONNREFUSED"));
@@ -158,8 +158,8 @@ class Connection {
       write: (bytes) => {
         if (this.#isOpen.server) toClient.send(() => this.#isOpen.client && events.data(bytes));
       },
-      end: () => this.#reset("the server closed the connection"),
-      destroy: () => this.#reset("the server closed the connection"),
+      end: () => this.#closeServerEnd("the server closed the connection"),
+      destroy: () => this.#closeServerEnd("the server closed the connection"),
       pause: () => {
         this.#unread ??= [];
       },
@@ -188,7 +188,7 @@ class Connection {
   }
 
   /** Closes the server's end. The client sees the close after all previously written bytes. */
-  #reset(cause: string): void {
+  #closeServerEnd(cause: string): void {
     if (!this.#isOpen.server) return;
     this.#isOpen.server = false;
     this.#ends.toClient.send(() => this.#closeClient(cause));

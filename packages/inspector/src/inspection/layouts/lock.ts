@@ -12,7 +12,7 @@ export const lockLayout: Layout<LockItem> = {
 
   itemPathsOf({ path }) {
     const directory = parentPath(path);
-    // Once `leases` exists, a mutex at this path turns out to be a semaphore's wait queue.
+    // A `leases` znode shows that `locks` is a semaphore's queue, not a mutex.
     if (nodeName(path) === "leases") return [joinPath(directory, "locks")];
     if (!isContender(nodeName(path))) return [];
     const isPart = ["leases", "locks"].includes(nodeName(directory));

@@ -39,7 +39,7 @@ export interface Peer {
 /** A member, as its role sees it. */
 export interface Self extends Peer {
   readonly state: ServerState;
-  /** ZooKeeper's time unit, milliseconds. */
+  /** ZooKeeper's tick, in milliseconds. */
   readonly tickTimeMs: number;
   readonly containerCheckIntervalMs: number;
   /** Sends a message to another member. It arrives if the member can be reached, and is still the same process. */

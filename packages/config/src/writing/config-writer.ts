@@ -15,6 +15,7 @@ import type { Syntax } from "../editing/syntax.ts";
 import { ConfigInvalidError } from "../errors.ts";
 import { HistoryStore, type VersionReference } from "../history/store.ts";
 import { LiveConfig } from "../live/live-config.ts";
+import { type ConfigVersion, type NodeOrigin, nodesIn, originOf } from "../live/node-state.ts";
 import { published } from "../live/state.ts";
 import { dateOf } from "../values.ts";
 import {
@@ -25,7 +26,6 @@ import {
   type RollbackOptions,
   type SetOptions,
 } from "./expected-version.ts";
-import { type ConfigVersion, type NodeOrigin, nodesIn, originOf } from "./node-state.ts";
 import { type Changed, planEdit, planUpdate } from "./plan-update.ts";
 
 export interface ConfigWriterOptions<Value> {

@@ -1,9 +1,9 @@
 import { type CachedNode, type NodeCache } from "@quorate/core";
 import { Format } from "@quorate/core/internal";
 import { recordsIn } from "../history/records.ts";
-import type { Snapshot, SnapshotNode } from "../live/snapshot.ts";
-import { type ConfigState, type Origin, wasRead } from "../live/state.ts";
 import { dateOf } from "../values.ts";
+import type { Snapshot, SnapshotNode } from "./snapshot.ts";
+import { type ConfigState, type Origin, wasRead } from "./state.ts";
 
 /** Where a version of a single-znode configuration came from. */
 export interface NodeOrigin extends Origin {

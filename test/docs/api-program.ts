@@ -1,0 +1,29 @@
+/** The packages' public API, as the compiler sees it. */
+import { readFileSync } from "node:fs";
+import { resolve } from "node:path";
+// TypeScript 7 has no stable API, so this is the compiler that builds the site.
+import ts from "../../docs/node_modules/typescript/lib/typescript.js";
+
+export { ts };
+
+const configFile = resolve("docs/theme/tsconfig.api.json");
+const config = ts.parseJsonConfigFileContent(
+  JSON.parse(readFileSync(configFile, "utf8")),
+  ts.sys,
+  resolve("docs/theme"),
+);
+export const program: ts.Program = ts.createProgram(config.fileNames, config.options);
+export const checker: ts.TypeChecker = program.getTypeChecker();
+
+export const isOwn = ({ fileName }: ts.SourceFile): boolean => /\/packages\/\w+\/src\//.test(fileName);
+
+export function descendants(node: ts.Node, isSkipped: (node: ts.Node) => boolean = () => false): ts.Node[] {
+  const found: ts.Node[] = [];
+  const visit = (inner: ts.Node): void => {
+    if (isSkipped(inner)) return;
+    found.push(inner);
+    inner.forEachChild(visit);
+  };
+  visit(node);
+  return found;
+}
