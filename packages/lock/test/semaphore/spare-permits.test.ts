@@ -406,6 +406,10 @@ describe("a call that times out while permits are spare", () => {
     await vi.advanceTimersByTimeAsync(50);
     await serveUntil(a, "create2", "/s/leases/");
     const { path } = (a.session.open[0] ?? expect.fail("no create")).operation as { path: string };
+    await a.session.respondWithError(noNode);
+    // The first call leaves the queue, so the second is in its turn immediately.
+    await serveUntil(a, "multi");
+    await a.session.serve(1);
     for (const waiter of earlier) tree.delete(waiter);
     acquire(9);
     for (let attempt = 0; attempt < 3; attempt++) {
