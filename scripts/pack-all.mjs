@@ -1,26 +1,88 @@
 // @ts-check
 /**
- * Packs every package as npm would publish it, for use in other projects.
+ * Packs every package as npm would publish it, for use in other projects. Each packed package.json has the commit as
+ * `gitHead`.
  *
  *   node scripts/pack-all.mjs [directory]    usually a project's vendor/; default: packed/
  */
-import { mkdirSync } from "node:fs";
-import { join, resolve } from "node:path";
+import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { basename, dirname, join, resolve } from "node:path";
 import spawn from "cross-spawn";
+import { readPackages } from "./release/packages.mjs";
+
+/** `git archive` replaces this placeholder with the commit: see .gitattributes. */
+const archivedCommit = "$Format:%H$";
+
+function currentCommit() {
+  if (!archivedCommit.startsWith("$")) return archivedCommit;
+  // Without --git-dir, git would also search the parent directories, and could find an unrelated repository.
+  const { status, stdout } = spawn.sync("git", ["--git-dir=.git", "rev-parse", "HEAD"], { encoding: "utf8" });
+  return status === 0 ? stdout.trim() : undefined;
+}
 
 const directory = resolve(process.argv[2] ?? "packed");
+const packages = readPackages();
+const gitHead = currentCommit();
+if (gitHead === undefined) console.error("cannot determine the commit, so the packages will have no gitHead");
+
+/** Packs copies of the packages, so that even an interrupted run leaves the clone unchanged. */
+function pack() {
+  const copy = mkdtempSync(join(tmpdir(), "quorate-pack-"));
+  try {
+    writeFileSync(join(copy, "package.json"), JSON.stringify({ workspaces: ["packages/*"] }));
+    for (const { file, manifest } of packages) {
+      const source = dirname(file);
+      const filter = (/** @type {string} */ path) => basename(path) !== "node_modules";
+      cpSync(source, join(copy, source), { recursive: true, filter });
+      writeFileSync(join(copy, file), `${JSON.stringify({ ...manifest, gitHead }, null, 2)}\n`);
+    }
+    const args = ["pack", "--silent", "--workspaces", "--pack-destination", directory];
+    return spawn.sync("npm", args, { cwd: copy, stdio: ["ignore", "inherit", "inherit"] });
+  } finally {
+    rmSync(copy, { recursive: true, force: true });
+  }
+}
+
 mkdirSync(directory, { recursive: true });
-const pack = ["pack", "--silent", "--workspace", "packages", "--pack-destination", directory];
-const { status, error, stdout } = spawn.sync("npm", pack, { stdio: ["ignore", "pipe", "inherit"], encoding: "utf8" });
+const { status, error } = pack();
 if (error) throw error;
-process.stdout.write(stdout);
+if (status !== 0) process.exit(status ?? 1);
+
+const tarballs = packages.map(({ manifest: { name, version } }) => ({
+  name,
+  file: `${name.replace("@", "").replace("/", "-")}-${version}.tgz`,
+}));
+
+if (process.argv[2] !== undefined) {
+  const dependencies = tarballs.map(({ name, file }) => [name, `file:./${basename(directory)}/${file}`]);
+  // pnpm and Yarn would look for the tarballs' own dependencies in the registry.
+  const needed = new Set(packages.flatMap(({ manifest }) => Object.keys(manifest.dependencies ?? {})));
+  const overrides = dependencies.filter(([name = ""]) => needed.has(name));
+  const yarn = { dependencies: Object.fromEntries(dependencies), resolutions: Object.fromEntries(overrides) };
+  console.log(`
+With Yarn, merge this into ${join(dirname(directory), "package.json")}, and run yarn install:
+
+${JSON.stringify(yarn, null, 2)}
+
+With pnpm, add this to ${join(dirname(directory), "pnpm-workspace.yaml")}:
+
+overrides:
+${overrides.map(([name, path]) => `  "${name}": "${path}"`).join("\n")}
+
+Then run pnpm add with the tarballs. In a workspace, their paths must be relative to the package:
+
+pnpm add ./${basename(directory)}/quorate-*.tgz        # in the root
+pnpm add ../../${basename(directory)}/quorate-*.tgz    # in a package such as packages/api
+`);
+}
+
 // Neither npm nor the shells of Windows expand `*` in an argument.
-const tarballs =
+const paths =
   process.platform === "win32"
-    ? (stdout.match(/^\S+\.tgz$/gm) ?? []).map((name) => `"${join(directory, name)}"`).join(" ")
+    ? tarballs.map(({ file }) => `"${join(directory, file)}"`).join(" ")
     : `"${directory}"/quorate-*.tgz`;
-if (status === 0) console.log(`In your project: npm install ${tarballs}`);
-if (status === 0 && process.argv[2] === undefined) {
+console.log(`In your project: npm install ${paths}`);
+if (process.argv[2] === undefined) {
   console.log("That works only on this machine. For a shared project: npm run pack:all -- <project>/vendor");
 }
-process.exitCode = status ?? 1;

@@ -6,7 +6,7 @@ import { codeBlock } from "../docs/documents.ts";
 import { refusingPort } from "../support/refusing-port.ts";
 import { Consumer, runIn } from "./consumer.ts";
 
-test("pnpm installs the tarballs as Getting started says, and the packages and the command work", async () => {
+test("pnpm installs the tarballs as pack:all says, and the packages and the command work", async () => {
   await using parent = await Consumer.install({ pnpm: "10.34.10" });
   const vendor = join(parent.directory, "project/vendor");
   await mkdir(vendor, { recursive: true });
@@ -16,10 +16,7 @@ test("pnpm installs the tarballs as Getting started says, and the packages and t
   await using noRegistry = await refusingPort();
   await parent.write("project/.npmrc", `@quorate:registry=http://${noRegistry.connectString}\n`);
   await parent.write("project/package.json", JSON.stringify({ private: true }));
-  await parent.write(
-    "project/pnpm-workspace.yaml",
-    codeBlock("docs/getting-started.md#other-ways-to-install", "yaml").code,
-  );
+  await parent.write("project/pnpm-workspace.yaml", /^overrides:\n(?: .*\n)+/m.exec(inject("packOutput"))?.[0] ?? "");
   await parent.write("project/lock.mjs", codeBlock("README.md#a-lock").code);
   await using server = await EmbeddedServer.start();
   const environment = {
@@ -31,7 +28,7 @@ test("pnpm installs the tarballs as Getting started says, and the packages and t
   };
   const sh = (line: string): Promise<string> => runIn(join(parent.directory, "project"), environment, "sh", "-c", line);
 
-  await sh(codeBlock("docs/getting-started.md#other-ways-to-install", "sh").code);
+  await sh(/^pnpm add .*/m.exec(inject("packOutput"))?.[0] ?? "false");
   expect(await sh("node lock.mjs")).toMatch(/^holding the lock, fencing token \d+\n$/);
   expect(await sh("node_modules/.bin/quorate ls /")).toContain("zookeeper");
 });

@@ -13,18 +13,21 @@ export interface Tarball {
 declare module "vitest" {
   interface ProvidedContext {
     tarballs: readonly Tarball[];
+    /** What `pack:all` printed for a directory named `vendor`. */
+    packOutput: string;
   }
 }
 
 /** Vitest's global setup: packs every package, once for all files, as the README says. */
 export default async function setup(project: TestProject): Promise<() => Promise<void>> {
-  const directory = await mkdtemp(join(tmpdir(), "quorate-tarballs-"));
-  await runIn(".", {}, "npm", "run", "pack:all", "--", directory);
+  const root = await mkdtemp(join(tmpdir(), "quorate-tarballs-"));
+  const directory = join(root, "vendor");
+  project.provide("packOutput", await runIn(".", {}, "npm", "run", "pack:all", "--", directory));
   const files = (await readdir(directory)).filter((name) => name.endsWith(".tgz"));
   const nameOf = (file: string): string => file.replace(/-\d.*$/, "").replace(/^quorate-/, "@quorate/");
   project.provide(
     "tarballs",
     files.map((file) => ({ name: nameOf(file), file: join(directory, file) })),
   );
-  return () => rm(directory, { recursive: true, force: true });
+  return () => rm(root, { recursive: true, force: true });
 }

@@ -36,7 +36,7 @@ test("npm ci installs the vendored tarballs in a second checkout, and the new co
   // npm still prefetches their metadata, and would retry that for 70 s.
   await using noRegistry = await refusingPort();
   await writeFile(join(project, ".npmrc"), `@quorate:registry=http://${noRegistry.connectString}\nfetch-retries=0\n`);
-  await writeFile(join(project, "package.json"), JSON.stringify({ private: true }));
+  await writeFile(join(project, "package.json"), JSON.stringify({ private: true, type: "module" }));
   await sh(project, install);
   await pull();
 
@@ -49,6 +49,7 @@ test("npm ci installs the vendored tarballs in a second checkout, and the new co
   const before = await exportsIn(checkout);
   expect(before).toContain("Mutex");
   expect(before).not.toContain("addedByUpgrade");
+  expect(await sh(checkout, `node -p "require('@quorate/core/package.json').gitHead"`)).toMatch(/^[\da-f]{40}\n$/);
 
   await sh(project, install);
   expect(await exportsIn(project)).toContain("addedByUpgrade");
