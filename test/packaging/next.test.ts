@@ -22,6 +22,15 @@ const route = (label: string): string => `
     return new Mutex(client, "/locks/orders").run(() => new Response(["${label}", revision, client.session.id].join(" ")));
   }`;
 
+/** Starts background work as the manual describes. */
+const instrumentation = `
+  export async function register() {
+    if (process.env.NEXT_RUNTIME !== "nodejs") return;
+    const { LeaderLatch } = await import("@quorate/leader");
+    const { zookeeper } = await import("./zookeeper.js");
+    void new LeaderLatch(await zookeeper(), "/leaders/feed").run((term) => term.ended);
+  }`;
+
 let consumer: Consumer;
 let sample: string;
 
@@ -33,7 +42,7 @@ beforeAll(async () => {
   const block = codeBlock("docs/operating/frameworks.md#hot-reload");
   using compiled = new CompiledBlocks([block]);
   sample = await readFile(compiled.fileOf(block), "utf8");
-  const tarballs = inject("tarballs").filter(({ name }) => /\/(protocol|core|lock)$/.test(name));
+  const tarballs = inject("tarballs").filter(({ name }) => /\/(protocol|core|lock|leader)$/.test(name));
   consumer = await Consumer.install({
     ...Object.fromEntries(tarballs.map(({ name, file }) => [name, `file:${file}`])),
     next: "16.5.3",
@@ -43,6 +52,14 @@ beforeAll(async () => {
   // By default, `next dev` and `next build` look for security advisories on the internet.
   await consumer.write("next.config.js", "export default { experimental: { agentUpgrade: false } };");
   for (const label of ["a", "b"]) await consumer.write(`app/${label}/route.js`, route(label));
+  await consumer.write("app/livez/route.js", 'export const GET = () => new Response("ok");');
+  await consumer.write("instrumentation.js", instrumentation);
+
+  // The build must succeed without ZooKeeper.
+  await writeSample(1);
+  await using unavailable = await refusingPort();
+  const environment = { ...offline, NODE_ENV: "production", QUORATE_CONNECT: unavailable.connectString };
+  await consumer.runWith(environment, process.execPath, next, "build");
 });
 
 afterAll(() => consumer?.[Symbol.asyncDispose]());
@@ -72,12 +89,21 @@ async function serve(command: "dev" | "start", { connectString }: EmbeddedServer
   };
 }
 
-test("next build succeeds without ZooKeeper, and the routes of next start share one session", async () => {
-  await writeSample(1);
-  await using unavailable = await refusingPort();
-  const environment = { ...offline, NODE_ENV: "production", QUORATE_CONNECT: unavailable.connectString };
-  await consumer.runWith(environment, process.execPath, next, "build");
+test("next start responds during an outage at startup, joins the election after it, and leaves on SIGTERM", async () => {
+  await using server = await EmbeddedServer.start();
+  server.freeze();
+  {
+    await using app = await serve("start", server);
+    expect(await app.get("/livez")).toBe("ok");
 
+    server.thaw();
+    await eventually(() => server.leaks().ephemerals.some(({ path }) => path.startsWith("/leaders/feed/")));
+    expect(await app.get("/a")).toMatch(/^a 1 /);
+  }
+  expect(server.leaks().ephemerals).toEqual([]);
+});
+
+test("the routes of next start share one session", async () => {
   await using server = await EmbeddedServer.start();
   await using app = await serve("start", server);
   const responses = [await app.get("/a"), await app.get("/b"), await app.get("/a")];
@@ -87,7 +113,6 @@ test("next build succeeds without ZooKeeper, and the routes of next start share 
 });
 
 test("next dev keeps the session when it reloads the module of the client", async () => {
-  await writeSample(1);
   await using server = await EmbeddedServer.start();
   await using app = await serve("dev", server);
   const before = await app.get("/a");

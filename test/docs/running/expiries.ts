@@ -150,14 +150,14 @@ function wholeService(): Expiry {
   return keeps("/schedules/close-books/", {
     replace: ["pause(1_000", "pause(600_000"],
     before: async ({ client }) => {
-      const lease = await new Mutex(client, "/locks/order-16").acquire();
+      const lease = await new Mutex(client, "/locks/orders/16").acquire();
       releaseOrder = () => lease.release();
       await new Queue(client, "/queues/invoices").put({ order: "16" });
       await new Schedule(client, "/schedules/close-books", { cron: "0 3 * * *" }).trigger();
     },
     ready: async (stage, running) => {
       await stage.hasEphemerals("/queues/invoices/claims/");
-      await stage.hasEphemerals("/locks/order-16/");
+      await stage.hasEphemerals("/locks/orders/16/");
       await running.waitForOutput("closing the books");
     },
     continues: async (stage, running) => {

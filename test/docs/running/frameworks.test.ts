@@ -58,7 +58,7 @@ test("the service sample queues a retried order once, and writes other invoices 
   await using stage = await Stage.open();
   await using running = await samples.start("service", stage.server.connectString);
   const port = await portOf(running);
-  const lease = await new Mutex(stage.client, "/locks/order-1").acquire();
+  const lease = await new Mutex(stage.client, "/locks/orders/1").acquire();
 
   for (const order of [1, 1, 2])
     expect(await requestOrder(port, new Agent(), order)).toMatchObject({ statusCode: 202 });
@@ -97,12 +97,12 @@ test.concurrent.for([
       code.replace("timeoutMs: 5_000", "timeoutMs: 60_000"),
     );
     const port = await portOf(running);
-    const lease = await new Mutex(stage.client, "/locks/order-1").acquire();
+    const lease = await new Mutex(stage.client, "/locks/orders/1").acquire();
     // Neither agent closes its connection.
     const [idle, busy] = [new Agent({ keepAlive: true }), new Agent({ keepAlive: true })];
     const responses = Promise.all([requestOrder(port, idle), requestOrder(port, busy)]);
     responses.catch(() => {});
-    await stage.hasEphemerals("/locks/order-1/", 2);
+    await stage.hasEphemerals("/locks/orders/1/", 2);
 
     running.kill(signal);
     await eventually(async () => !(await isListening(port)));

@@ -1,5 +1,6 @@
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { join, resolve } from "node:path";
+import { connect } from "@quorate/core";
 import { EmbeddedServer } from "@quorate/testing";
 import { expect, onTestFinished, test } from "vitest";
 import { RunningProcess } from "../../support/running-process.ts";
@@ -29,7 +30,7 @@ import { zookeeper } from "./zookeeper.ts";
 void runFeed(await zookeeper());
 `;
 
-test("after each reload under Vite, the sample's old code stops and its new code leads, with one client", async () => {
+test("after each reload under Vite, the sample's old code stops and its new code leads and listens, with one client", async () => {
   // Inside the repository, so that the packages resolve.
   const cwd = await mkdtemp(resolve("test-results-docs-"));
   onTestFinished(() => rm(cwd, { recursive: true, force: true }));
@@ -42,10 +43,15 @@ test("after each reload under Vite, the sample's old code stops and its new code
   await using vite = new RunningProcess(process.execPath, ["dev.mjs"], { cwd, env, isTypedTo: true });
 
   for (const revision of [1, 2, 3]) {
-    await writeFile(join(cwd, "feed.ts"), code.replace(/"(leading|stopping)"/g, `"$1 ${revision}"`));
+    await writeFile(join(cwd, "feed.ts"), code.replace(/"(leading|stopping|reconfiguring)"/g, `"$1 ${revision}"`));
     vite.type("\n");
     await vite.waitForOutput(`leading ${revision}\n`);
   }
-  expect(vite.stdout).toBe("leading 1\nstopping 1\nleading 2\nstopping 2\nleading 3\n");
   expect(server.stats.sessions).toBe(1);
+
+  await using client = await connect(server.connectString);
+  await client.create("/config");
+  await client.create("/config/feed", '{"size":1}');
+  await vite.waitForOutput("reconfiguring 3\n");
+  expect(vite.stdout).toBe("leading 1\nstopping 1\nleading 2\nstopping 2\nleading 3\nreconfiguring 3\n");
 });
