@@ -61,6 +61,8 @@ if (process.argv[2] !== undefined) {
   const overrides = dependencies.filter(([name = ""]) => needed.has(name));
   const yarn = { dependencies: Object.fromEntries(dependencies), resolutions: Object.fromEntries(overrides) };
   console.log(`
+The paths for Yarn and pnpm assume that ${dirname(directory)} is your project's root. Otherwise, adjust them.
+
 With Yarn, merge this into ${join(dirname(directory), "package.json")}, and run yarn install:
 
 ${JSON.stringify(yarn, null, 2)}
@@ -72,8 +74,8 @@ ${overrides.map(([name, path]) => `  "${name}": "${path}"`).join("\n")}
 
 Then run pnpm add with the tarballs. In a workspace, their paths must be relative to the package:
 
-pnpm add ./${basename(directory)}/quorate-*.tgz        # in the root
-pnpm add ../../${basename(directory)}/quorate-*.tgz    # in a package such as packages/api
+pnpm add "./${basename(directory)}"/quorate-*.tgz        # in the root
+pnpm add "../../${basename(directory)}"/quorate-*.tgz    # in a package such as packages/api
 `);
 }
 

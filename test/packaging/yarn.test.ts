@@ -25,6 +25,6 @@ test("Yarn 1 installs a tarball as pack:all says, and the new code after the man
 
   await sh("tar -xzf vendor/*.tgz && echo '// addedByUpgrade' >> package/dist/index.js");
   await sh("tar -czf vendor/*.tgz package");
-  await sh(`yarn cache clean && yarn upgrade ${name}`);
+  await sh("yarn cache clean && yarn upgrade --pattern quorate");
   expect(await installed()).toContain("addedByUpgrade");
 });
