@@ -22,7 +22,8 @@ test.for(entries)("%s has no static import of vitest", async (input) => {
         name: "find-vitest",
         resolveId(id, importer, { kind }) {
           if (id === "vitest" && kind === "import-statement") importers.push(importer);
-          return importer === undefined || id.startsWith(".") ? null : { id, external: true };
+          const isOwn = importer === undefined || (id.startsWith(".") && !id.includes("/node_modules/"));
+          return isOwn ? null : { id, external: true };
         },
       },
     ],

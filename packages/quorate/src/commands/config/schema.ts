@@ -9,7 +9,7 @@ import { messageOf } from "../../cli/output.ts";
 
 type Module = { readonly default?: Module } & Partial<Schema>;
 
-/** Validates a text as a `ConfigWatcher` with the schema would. `what` names the text. @throws UsageError */
+/** Validates the text as a `ConfigWatcher` with the schema would. `what` names the text. @throws UsageError */
 type Validator = (write: ConfigWrite, what: string) => Promise<void>;
 
 /** Runs the module, whose default export is the schema. @throws UsageError */
