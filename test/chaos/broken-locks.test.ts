@@ -68,13 +68,15 @@ describe("when holders lose their sessions, the checker", () => {
 
   test("detects a lock that does not check the owner of its znode", async () => {
     // The bug shows only if the holder finds its old znode before the servers remove it, so a fault can miss it.
+    const [overlap, sameToken] = [/^mutex: held concurrently at zxid /, / has the token of /];
+    // An overlap by the clock alone is not enough for the assertions below.
     const until: RoundOptions["until"] = (history) => {
-      const rules = check(history).map(({ rule }) => rule);
-      return rules.includes("exclusion") && rules.includes("tokens");
+      const messages = check(history).map(({ message }) => message);
+      return [overlap, sameToken].every((pattern) => messages.some((message) => pattern.test(message)));
     };
     const found = await findings({ recipes: { mutex: "no-ownership-check" }, minimums: {}, until }, ["early-loss"]);
-    expect(found.exclusion).toContainEqual(expect.stringMatching(/^mutex: held concurrently at zxid /));
-    expect(found.tokens).toContainEqual(expect.stringMatching(/ has the token of /));
+    expect(found.exclusion).toContainEqual(expect.stringMatching(overlap));
+    expect(found.tokens).toContainEqual(expect.stringMatching(sameToken));
   });
 
   test("detects a lock that neither notifies its holder nor fences writes", async () => {
