@@ -2,6 +2,7 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { noop } from "../runtime/noop.ts";
 import { sharedState } from "../runtime/realm.ts";
 
+/** Before Node.js 24, its first use slows every `await` of the process by under a microsecond. */
 const context = sharedState("running-jobs", () => new AsyncLocalStorage<readonly RunningJob[]>());
 
 /**

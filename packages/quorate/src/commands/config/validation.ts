@@ -28,7 +28,7 @@ export function fallbackFormat(text: string, ...names: readonly string[]): Confi
 /** Describes a rollback from `stored` to `text`. */
 export async function restoringWrite(path: string, stored: string, text: string): Promise<ConfigWrite> {
   const declared = formatOfName(path) === undefined ? formatsOfText(text) : undefined;
-  // A rollback usually repairs a broken text, which is no evidence of a format.
+  // A rollback usually repairs an invalid document, which does not show the format.
   const isBroken = (await parseProblem(stored, detectFormat(path, stored))) !== undefined;
   return { path, stored: isBroken ? "" : stored, text, declared, fallback: fallbackFormat(text, path) };
 }
