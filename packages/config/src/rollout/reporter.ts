@@ -1,4 +1,4 @@
-import { type Client, InvalidArgumentError, openAcl, type Session, systemRandom } from "@quorate/core";
+import { type Acl, type Client, InvalidArgumentError, openAcl, type Session, systemRandom } from "@quorate/core";
 import { joinPath, onAbort, parentPath, pause, reportsPathOf, timers } from "@quorate/core/internal";
 import { deleteOwnNode, ignoreNoNode, isConflict, retryInSession } from "@quorate/core/recipe";
 import { hasHiddenDigests } from "../history/store.ts";
@@ -58,38 +58,45 @@ export async function keepReport(client: Client, path: string, id: string, live:
   }
 }
 
-/**
- * Creates nothing above `.history`. New znodes get the ACL of their nearest ancestor, because the client's own ACL on
- * `.history` could keep other clients from writing any history there.
- */
+/** Creates the report with its missing directories, but nothing above `.history`. */
 async function create(session: Session, node: string, data: string): Promise<void> {
-  const history = parentPath(parentPath(node));
-  const { capabilities } = session;
-  const missing: string[] = [];
-  for (const ancestor of [parentPath(node), history, parentPath(history)]) {
-    // The native driver can neither read nor set an ACL.
-    const found = await (capabilities.has("get-acl")
-      ? ignoreNoNode(session.getAcl(ancestor))
-      : session.exists(ancestor));
-    if (found === undefined) {
-      missing.unshift(ancestor);
-      continue;
-    }
-    const isHidden = "acl" in found && hasHiddenDigests(found.acl);
-    if (isHidden && missing.length > 0)
-      throw new InvalidArgumentError(`cannot copy the ACL of ${ancestor}; create ${parentPath(node)} first`);
-    // The client's own ACL could hide the report from operators. Only those who may list the directory learn its name.
-    const acl = isHidden ? openAcl : "acl" in found ? found.acl : undefined;
-    if (missing.length === 0 || !capabilities.has("transactions") || !capabilities.has("containers"))
-      return void (await session.create(node, data, { mode: "ephemeral", parents: "container", acl }));
-    // The servers never delete a container that has had no child, so the client must not close between these creates.
-    const transaction = session.transaction();
-    for (const directory of missing) transaction.create(directory, null, { mode: "container", acl });
-    const committing = transaction.create(node, data, { mode: "ephemeral", acl }).commit();
-    return void (await committing.catch((error) =>
-      isConflict(error) ? create(session, node, data) : Promise.reject(error),
-    ));
+  const plan = await planCreation(session, parentPath(node));
+  if (plan === undefined) return;
+  const { missing, acl } = plan;
+  if (missing.length === 0 || !session.capabilities.has("transactions") || !session.capabilities.has("containers")) {
+    await session.create(node, data, { mode: "ephemeral", parents: "container", acl });
+    return;
   }
+  // The servers never delete a container that has had no child, so the client must not close between these creates.
+  const transaction = session.transaction();
+  for (const directory of missing) transaction.create(directory, null, { mode: "container", acl });
+  const committing = transaction.create(node, data, { mode: "ephemeral", acl }).commit();
+  await committing.catch((error) => (isConflict(error) ? create(session, node, data) : Promise.reject(error)));
+}
+
+/**
+ * Finds the missing directories, and the ACL for new znodes: that of their nearest ancestor, because the client's own
+ * ACL on `.history` could keep other clients from writing any history there. Undefined if the parent of `.history` is
+ * missing.
+ */
+async function planCreation(
+  session: Session,
+  directory: string,
+): Promise<{ missing: string[]; acl?: readonly Acl[] } | undefined> {
+  const history = parentPath(directory);
+  // The native driver can neither read nor set an ACL.
+  const hasAcls = session.capabilities.has("get-acl");
+  const missing: string[] = [];
+  for (const ancestor of [directory, history, parentPath(history)]) {
+    const found = await (hasAcls ? ignoreNoNode(session.getAcl(ancestor)) : session.exists(ancestor));
+    if (found === undefined) missing.unshift(ancestor);
+    else if (!("acl" in found)) return { missing };
+    else if (!hasHiddenDigests(found.acl)) return { missing, acl: found.acl };
+    // The client's own ACL could hide the report from operators. Only those who may list the directory learn its name.
+    else if (missing.length === 0) return { missing, acl: openAcl };
+    else throw new InvalidArgumentError(`cannot copy the ACL of ${ancestor}; create ${directory} first`);
+  }
+  return undefined;
 }
 
 /** Omits the issues' messages: they can quote a value, and more clients may be able to read a report than the value. */
