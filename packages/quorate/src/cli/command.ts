@@ -13,6 +13,9 @@ import type { CommonOptions, Run } from "./run.ts";
 /** The exit status. `undefined` means success. */
 export type ActionResult = Promise<number | void>;
 
+/** A run with a session. */
+export type Connected = Run & { readonly client: Client };
+
 export interface CommandText {
   readonly name: string;
   /** Arguments in commander's syntax: `<path>`, `[path]`. */
@@ -68,14 +71,21 @@ export function setAction<Args extends readonly unknown[], Options extends objec
 // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- commander leaves both untyped: each command names the types it declared
 export function setConnectedAction<Args extends readonly unknown[], Options extends object = CommonOptions>(
   command: Command,
-  action: (run: Run & { readonly client: Client }, args: Args, options: Options & ConnectionOptions) => ActionResult,
+  action: (run: Connected, args: Args, options: Options & ConnectionOptions) => ActionResult,
 ): Command {
   return setAction<Args, Options & ConnectionOptions>(command, (run, args, options) =>
-    withClient(run, options, (client) =>
-      run.out.progress(`waiting for a response from ${options.connect}`, () =>
-        action({ ...run, client }, args, options),
-      ),
-    ),
+    runConnected(run, options, (connected) => action(connected, args, options)),
+  );
+}
+
+/** Runs `action` with a session, for a command that does not always need one. */
+export function runConnected(
+  run: Run,
+  options: ConnectionOptions,
+  action: (run: Connected) => ActionResult,
+): ActionResult {
+  return withClient(run, options, (client) =>
+    run.out.progress(`waiting for a response from ${options.connect}`, () => action({ ...run, client })),
   );
 }
 

@@ -1,11 +1,9 @@
-import type { Client } from "@quorate/core";
 import { hex, nodeName } from "@quorate/core/internal";
 import type { Liveness } from "@quorate/liveness";
 import type { Command } from "commander";
-import { serverCommand, setConnectedAction } from "../cli/command.ts";
+import { type Connected, serverCommand, setConnectedAction } from "../cli/command.ts";
 import { ExitStatus } from "../cli/exit-status.ts";
 import { parseDuration } from "../cli/option-values.ts";
-import type { Run } from "../cli/run.ts";
 import { jsonData, previewData, safeLine } from "../cli/safe-text.ts";
 import { kindOf } from "../cli/stat.ts";
 import { formatDuration, isoTime, timeOfDay, wallClockMs } from "../cli/time.ts";
@@ -14,8 +12,6 @@ interface Options {
   readonly watch?: true;
   readonly grace?: number;
 }
-
-type Connected = Run & { readonly client: Client };
 
 export function alive(): Command {
   const command = serverCommand(

@@ -1,7 +1,6 @@
-import type { Client } from "@quorate/core";
 import type { AtomicCounter, CounterChange, CounterLayout } from "@quorate/sync";
 import { Command, InvalidArgumentError, Option } from "commander";
-import { addExamples, awaitWrite, serverCommand, setConnectedAction } from "../cli/command.ts";
+import { addExamples, awaitWrite, type Connected, serverCommand, setConnectedAction } from "../cli/command.ts";
 import { ExitStatus } from "../cli/exit-status.ts";
 import { checkRecipePath } from "../cli/recipe-path.ts";
 import type { Run } from "../cli/run.ts";
@@ -14,8 +13,6 @@ interface Options {
 interface SetOptions extends Options {
   readonly if?: bigint;
 }
-
-type Connected = Run & { readonly client: Client };
 
 export function counter(): Command {
   const command = new Command("counter")

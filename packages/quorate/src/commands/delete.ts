@@ -1,9 +1,15 @@
-import { type Client, NoNodeError } from "@quorate/core";
+import { NoNodeError } from "@quorate/core";
 import type { Command } from "commander";
-import { awaitWrite, optionalRead, serverCommand, setConnectedAction, withProgress } from "../cli/command.ts";
+import {
+  awaitWrite,
+  type Connected,
+  optionalRead,
+  serverCommand,
+  setConnectedAction,
+  withProgress,
+} from "../cli/command.ts";
 import { CommandError, codeOf, ExitStatus, UsageError } from "../cli/exit-status.ts";
 import { parseVersion } from "../cli/option-values.ts";
-import type { Run } from "../cli/run.ts";
 import { safeLine } from "../cli/safe-text.ts";
 
 interface Options {
@@ -50,11 +56,7 @@ export function remove(): Command {
 }
 
 /** A recursive deletion is not atomic, so its error says how far it got. */
-async function deleteTree(
-  run: Run & { readonly client: Client },
-  path: string,
-  send: () => Promise<void>,
-): Promise<void> {
+async function deleteTree(run: Connected, path: string, send: () => Promise<void>): Promise<void> {
   const count = (): Promise<number | undefined> =>
     optionalRead(run, (options) => run.client.countDescendants(path, options));
   const before = await count();

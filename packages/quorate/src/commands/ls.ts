@@ -1,7 +1,7 @@
-import type { Client, Stat } from "@quorate/core";
+import type { Stat } from "@quorate/core";
 import { joinPath } from "@quorate/core/internal";
 import type { Command } from "commander";
-import { serverCommand, setConnectedAction } from "../cli/command.ts";
+import { type Connected, serverCommand, setConnectedAction } from "../cli/command.ts";
 import type { Run } from "../cli/run.ts";
 import { safeLine } from "../cli/safe-text.ts";
 import { kindOf, statJson } from "../cli/stat.ts";
@@ -12,8 +12,6 @@ interface Options {
   readonly long?: true;
   readonly recursive?: true;
 }
-
-type Connected = Run & { readonly client: Client };
 
 export function ls(): Command {
   const command = serverCommand(

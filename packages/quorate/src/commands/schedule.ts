@@ -1,21 +1,17 @@
-import type { Client } from "@quorate/core";
 import { catchNoAuth } from "@quorate/core/internal";
 import type { Problem } from "@quorate/inspector/parts";
 import type { MisfirePolicy, ScheduledRun, ScheduleSpec } from "@quorate/schedule";
 import { type Command, Option } from "commander";
 import { addLeaseOptions, type LeaseOptions, runUnderLease } from "../cli/child.ts";
-import { serverCommand, setConnectedAction } from "../cli/command.ts";
+import { type Connected, serverCommand, setConnectedAction } from "../cli/command.ts";
 import { CommandError, ExitStatus, UsageError } from "../cli/exit-status.ts";
 import { messageOf } from "../cli/output.ts";
 import { checkRecipePath } from "../cli/recipe-path.ts";
-import type { Run } from "../cli/run.ts";
 import { safeLine } from "../cli/safe-text.ts";
 import { formatDuration } from "../cli/time.ts";
 import { scheduleControls } from "./schedule-controls.ts";
 
 interface Options extends LeaseOptions, MisfirePolicy, Pick<ScheduleSpec, "cron" | "every" | "timeZone"> {}
-
-type Connected = Run & { readonly client: Client };
 
 export function schedule(): Command {
   const command = serverCommand(

@@ -1,7 +1,6 @@
-import type { Client } from "@quorate/core";
 import type { Service, ServiceInstance } from "@quorate/registry";
 import type { Command } from "commander";
-import { serverCommand, setConnectedAction } from "../cli/command.ts";
+import { type Connected, serverCommand, setConnectedAction } from "../cli/command.ts";
 import { ExitStatus } from "../cli/exit-status.ts";
 import type { Run } from "../cli/run.ts";
 import { safeLine } from "../cli/safe-text.ts";
@@ -12,8 +11,6 @@ interface Options {
   readonly watch?: true;
   readonly base: string;
 }
-
-type Connected = Run & { readonly client: Client };
 
 export function services(): Command {
   const command = serverCommand(

@@ -1,7 +1,6 @@
-import { type Client, NoAuthError, NoNodeError, type WatchMode, type Znode, type ZnodeEvent } from "@quorate/core";
+import { NoAuthError, NoNodeError, type WatchMode, type Znode, type ZnodeEvent } from "@quorate/core";
 import { type Command, Option } from "commander";
-import { serverCommand, setConnectedAction } from "../cli/command.ts";
-import type { Run } from "../cli/run.ts";
+import { type Connected, serverCommand, setConnectedAction } from "../cli/command.ts";
 import { jsonData, previewData, safeLine } from "../cli/safe-text.ts";
 import { isoTime, timeOfDay, wallClockMs } from "../cli/time.ts";
 
@@ -43,7 +42,7 @@ export function watch(): Command {
 }
 
 async function printEvents(
-  { client, out, signal }: Run & { readonly client: Client },
+  { client, out, signal }: Connected,
   events: AsyncIterable<ZnodeEvent>,
   isRead: boolean,
 ): Promise<void> {

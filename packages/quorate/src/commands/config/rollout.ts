@@ -1,19 +1,15 @@
 import { type ConfigInstance, type ConfigVersion, type ConfigWatcher, instanceReader } from "@quorate/config";
-import type { Client } from "@quorate/core";
 import { pause, reportsPathOf, timers } from "@quorate/core/internal";
 import { parseProblem, writeProblem } from "@quorate/inspector/parts";
 import type { Command } from "commander";
-import { optionalRead, serverCommand, setConnectedAction, withProgress } from "../../cli/command.ts";
+import { type Connected, optionalRead, serverCommand, setConnectedAction, withProgress } from "../../cli/command.ts";
 import { commonOptions } from "../../cli/common-options.ts";
 import { enclosingShell } from "../../cli/enclosing-shell.ts";
 import { CommandError, ExitStatus } from "../../cli/exit-status.ts";
-import type { Run } from "../../cli/run.ts";
 import { safeLine } from "../../cli/safe-text.ts";
 import { quoteWord } from "../shell/words.ts";
 import { versionJson } from "./store.ts";
 import { detectFormat, restoringWrite } from "./validation.ts";
-
-type Connected = Run & { readonly client: Client };
 
 const noReports = (path: string): string => `no instance reports on ${path}; open the watchers with { report: true }`;
 

@@ -4,8 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { formatOfName } from "@quorate/inspector/parts";
 import { type Command, Option } from "commander";
-import { awaitWrite, serverCommand, setAction, setConnectedAction } from "../../cli/command.ts";
-import { type ConnectionOptions, withClient } from "../../cli/connection.ts";
+import { awaitWrite, runConnected, serverCommand, setAction, setConnectedAction } from "../../cli/command.ts";
+import type { ConnectionOptions } from "../../cli/connection.ts";
 import { CommandError, ExitStatus, UsageError } from "../../cli/exit-status.ts";
 import { inputData, readUpTo } from "../../cli/input.ts";
 import { decodeText } from "../../cli/input-text.ts";
@@ -78,15 +78,14 @@ export function setConfig(): Command {
       const verdict = assertValid === undefined ? "has valid syntax" : "is valid";
       return out.result({ path, valid: true }, () => out.line(`${safeLine(what)} ${verdict}; nothing was written`));
     }
-    await withClient(run, options, (client) =>
-      out.progress(`waiting for a response from ${options.connect}`, async () => {
-        await checkRecipePath(client, path, "config", { signal });
-        await using watcher = await openConfig(client, path, options, { signal, fallback: "", isLenient: true });
-        await validate(watcher.value);
-        const written = await awaitWrite(watcher.set(text, { signal, version }), "whether it was written");
-        await finishWrite({ ...run, client }, command, watcher, written);
-      }),
-    );
+    await runConnected(run, options, async (connected) => {
+      const { client } = connected;
+      await checkRecipePath(client, path, "config", { signal });
+      await using watcher = await openConfig(client, path, options, { signal, fallback: "", isLenient: true });
+      await validate(watcher.value);
+      const written = await awaitWrite(watcher.set(text, { signal, version }), "whether it was written");
+      await finishWrite(connected, command, watcher, written);
+    });
   });
 }
 

@@ -1,9 +1,16 @@
-import { type Client, NoNodeError } from "@quorate/core";
+import { NoNodeError } from "@quorate/core";
 import { hasUnknownOutcome, joinPath } from "@quorate/core/internal";
 import type { CallOptions } from "@quorate/core/recipe";
 import type { FailedItems } from "@quorate/sync";
 import type { Command } from "commander";
-import { awaitWrite, optionalRead, serverCommand, setConnectedAction, withProgress } from "../../cli/command.ts";
+import {
+  awaitWrite,
+  type Connected,
+  optionalRead,
+  serverCommand,
+  setConnectedAction,
+  withProgress,
+} from "../../cli/command.ts";
 import { confirm } from "../../cli/confirm.ts";
 import { CommandError, ExitStatus, UsageError } from "../../cli/exit-status.ts";
 import { queuePart } from "../../cli/recipe-path.ts";
@@ -15,8 +22,6 @@ interface Options {
   readonly all?: true;
   readonly yes?: true;
 }
-
-type Connected = Run & { readonly client: Client };
 
 const concurrentDeletes = 100;
 const maxListedIds = 5;

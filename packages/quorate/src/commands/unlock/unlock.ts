@@ -1,7 +1,6 @@
-import type { Client } from "@quorate/core";
 import { hex } from "@quorate/core/internal";
 import { type LockContender, revokeContender } from "@quorate/lock";
-import { awaitWrite, withProgress } from "../../cli/command.ts";
+import { awaitWrite, type Connected, withProgress } from "../../cli/command.ts";
 import { confirm } from "../../cli/confirm.ts";
 import { CommandError, ExitStatus, UsageError } from "../../cli/exit-status.ts";
 import type { Run } from "../../cli/run.ts";
@@ -15,8 +14,6 @@ export interface UnlockOptions {
   readonly timeout?: number;
   readonly yes?: true;
 }
-
-type Connected = Run & { readonly client: Client };
 
 /**
  * What happened to a holder. `gone`: its znode no longer existed after the question. `unconfirmed`: the request was
