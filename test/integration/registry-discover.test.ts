@@ -251,6 +251,8 @@ describe("discover()", () => {
       }
     })();
     const b = await theirs.register({ name: "b" });
+    // Names that one listing finds together have no order.
+    await eventually(() => expect(list.names).toEqual(["b"]));
     await theirs.register({ name: "a" });
     await eventually(() => expect(list.names).toEqual(["a", "b"]));
     await b.close();
