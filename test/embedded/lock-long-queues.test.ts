@@ -113,12 +113,12 @@ describe.each(Object.entries(recipes))("many waiting calls take linear work: %s"
   });
 });
 
-test("waiters that time out together share the lookup of the holder", async () => {
+test.for([0, 1])("calls that time out together after %d ms share the lookup of the holder", async (timeoutMs) => {
   const { client, other, work } = await start();
   await new Mutex(other, "/l/locks").acquire();
   const mutex = new Mutex(client, "/l/locks");
   const staying = Promise.allSettled(indexes.map(() => mutex.acquire()));
-  await Promise.allSettled(indexes.map(() => mutex.acquire({ timeoutMs: 0 })));
+  await Promise.allSettled(indexes.map(() => mutex.acquire({ timeoutMs })));
   expect(work()).toBeLessThan(4 * linearWork);
   await client.close();
   await staying;

@@ -14,9 +14,11 @@ import {
   checkOptions,
   cleanupTimeoutMs,
   defineOptions,
+  holdsOf,
   isPlainObject,
   type LeasedResource,
   type OptionNames,
+  pause,
   resolveRunTimeoutMs,
   runWithTimeout,
   suspendedPolicy,
@@ -99,6 +101,7 @@ export abstract class Lock<Options extends CallOptions = CallOptions, Held exten
    * A failed call deletes its znode before it rejects, and waits up to 500 ms for that. If the servers do not respond
    * in time, the znode is deleted in the background, or when the session ends. If its turn comes while it is leaving
    * after `timeoutMs`, the call acquires the lock instead. It can therefore resolve up to 500 ms after its timeout.
+   * With `timeoutMs: 0`, it acquires a free lock within that time, and waits for no contender and no connection.
    *
    * @throws TimeoutError, which names the holder if it can be read within those 500 ms; AbortedError;
    *   InvalidArgumentError; ServerError such as NoAuthError; ClosedError
@@ -107,10 +110,14 @@ export abstract class Lock<Options extends CallOptions = CallOptions, Held exten
     const context = { op: "acquire", path: this.path, options: this.#optionNames, client: this.client };
     const cleanupMs = cleanupTimeoutMs(this.client);
     const timeoutMs = options?.timeoutMs;
-    const extension = timeoutMs === undefined ? undefined : new TimeoutExtension();
-    const take = ({ signal }: CallOptions): Promise<Held> => this.take(options, signal, extension);
+    const extension = extensionFor(timeoutMs);
+    const holds = holdsOf(this.client);
+    const take = ({ signal }: CallOptions): Promise<Held> =>
+      holds.begin(() => (timeoutMs === 0 ? this.#takeIfFree(options, signal) : this.take(options, signal, extension)));
     const wait = (): Promise<Held> =>
-      this.#nameHolderOnTimeout(withDeadline(options, context, take, discard, cleanupMs, extension), timeoutMs);
+      this.#nameHolderOnTimeout(withDeadline(options, context, take, discard, cleanupMs, extension), timeoutMs).then(
+        (lease) => holds.add(this.#subject, lease),
+      );
     if (!waitChannel.hasSubscribers) return wait();
     return traced(waitChannel, { ...this.resource, client: this.client } satisfies WaitTrace, wait);
   }
@@ -125,7 +132,10 @@ export abstract class Lock<Options extends CallOptions = CallOptions, Held exten
   tryAcquire(options: Options = {} as Options): Promise<Held | undefined> {
     const context = { op: "tryAcquire", path: this.path, options: this.#optionNames, client: this.client };
     const cleanupMs = cleanupTimeoutMs(this.client);
-    return withDeadline(options, context, ({ signal }) => this.tryTake(options, signal), discard, cleanupMs);
+    const holds = holdsOf(this.client);
+    const tryTake = ({ signal }: CallOptions) => holds.begin(() => this.tryTake(options, signal));
+    const trying = withDeadline(options, context, tryTake, discard, cleanupMs, extensionFor(options?.timeoutMs));
+    return trying.then((lease) => lease && holds.add(this.#subject, lease));
   }
 
   /**
@@ -192,8 +202,16 @@ export abstract class Lock<Options extends CallOptions = CallOptions, Held exten
     extension?: TimeoutExtension,
   ): Promise<Held>;
 
-  /** Implements `tryAcquire()`. `signal` combines the caller's signal and timeout. */
+  /** Implements `tryAcquire()` and `timeoutMs: 0`. `signal` combines the caller's signal and timeout. */
   protected abstract tryTake(options: Options, signal: AbortSignal | undefined): Promise<Held | undefined>;
+
+  async #takeIfFree(options: Options, signal: AbortSignal | undefined): Promise<Held> {
+    const lease = await this.tryTake(options, signal);
+    if (lease !== undefined) return lease;
+    // A try can fail without any I/O, and a caller that retries in a loop must not block the event loop.
+    await pause(0);
+    throw new TimeoutError(`acquire ${this.path}: timed out after 0 ms`, { op: "acquire", path: this.path });
+  }
 
   /** After a timeout, uses the rest of the cleanup time to add the holder to the message. */
   #nameHolderOnTimeout(acquiring: Promise<Held>, timeoutMs: number | undefined): Promise<Held> {
@@ -213,6 +231,14 @@ export abstract class Lock<Options extends CallOptions = CallOptions, Held exten
       throw new TimeoutError(`${error.message}; ${holder.text}${hint}`, { op, path, outcome });
     });
   }
+}
+
+/** A timeout of 0 always passes before the first response, so such a call needs its extension from the start. */
+function extensionFor(timeoutMs: number | undefined): TimeoutExtension | undefined {
+  if (timeoutMs === undefined) return undefined;
+  const extension = new TimeoutExtension();
+  extension.isEnabled = timeoutMs === 0;
+  return extension;
 }
 
 /** Releases a lease that was granted after the caller's timeout or abort. */

@@ -58,7 +58,7 @@ export class Mutex extends Lock<AcquireOptions> {
     checkOptions(options, mutexOptions, { op: "new Mutex", path });
     const { handOffs, reentrant } = options;
     this.#queue = mutexQueue(path, options);
-    this.#owners = reentrant === true ? new OwnerScope() : undefined;
+    this.#owners = reentrant === true ? new OwnerScope(client, path) : undefined;
 
     const attempt = mutexAttempt(client, this.#queue, options, this.onSuspended);
     const acquirer =

@@ -1,6 +1,6 @@
 import { AsyncLocalStorage } from "node:async_hooks";
-import { type Lease, LeaseLostError, type Session } from "@quorate/core";
-import { acquireWithin, isPromise, leaseStatus, pause } from "@quorate/core/internal";
+import { type Client, type Lease, LeaseLostError, type Session } from "@quorate/core";
+import { acquireWithin, isPromise, leaseStatus, pause, peek, timers } from "@quorate/core/internal";
 import { type CallOptions } from "@quorate/core/recipe";
 import type { LockRunOptions } from "./lock.ts";
 
@@ -29,8 +29,33 @@ const contexts = new AsyncLocalStorage<Context>();
  */
 const rejectionDelayMs = 10;
 
+/** A nested call that its caller does not await is correct, and has usually got the lock by then. */
+const nestingWarningMs = 3_000;
+
 /** Determines the current owner for one lock. */
 export class OwnerScope {
+  readonly #client: Client;
+  readonly #path: string;
+
+  constructor(client: Client, path: string) {
+    this.#client = client;
+    this.#path = path;
+  }
+
+  /** Warns if the call keeps waiting inside a `run()` that holds the same lock through another object. */
+  warnIfStuck<T>(acquiring: Promise<T>): Promise<T> {
+    const isSameLock = ({ scope, hold }: Run): boolean =>
+      scope !== this && hold !== undefined && scope.#client === this.#client && scope.#path === this.#path;
+    const enclosing = contexts.getStore()?.runs.find(isSameLock);
+    if (enclosing === undefined) return acquiring;
+    const timer = timers.setTimeout(() => {
+      if (peek(() => enclosing.hold && leaseStatus(enclosing.hold.lease)) !== "held") return;
+      const advice = "only calls on the same object are reentrant, so pass the caller's lock object to the call";
+      this.#client.logger.warn(`lock ${this.#path}: a nested call is waiting for its own caller; ${advice}`);
+    }, nestingWarningMs);
+    return acquiring.finally(() => timers.clearTimeout(timer));
+  }
+
   /**
    * The `owner` option, else the owner of an enclosing `run()` of this lock that has not ended, else the owner of
    * `runAsOwner()`.
@@ -53,7 +78,7 @@ export class OwnerScope {
       try {
         // A callback may release or downgrade, and then acquire again.
         if (enclosing !== undefined && leaseStatus(enclosing) === "lost") enclosing.assertHeld();
-        return await acquire();
+        return await this.warnIfStuck(acquire());
       } catch (error) {
         if (!(error instanceof LeaseLostError)) throw error;
         await pause(rejectionDelayMs);

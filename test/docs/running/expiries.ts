@@ -288,6 +288,13 @@ export const expiries: Readonly<Record<string, Expiry>> = {
     },
   },
   "docs/operating/service.md#a-whole-service": serves("orders"),
+  "docs/operating/service.md#a-worker-without-http": {
+    ready: (_, running) => running.waitForOutput("debited"),
+    continues: (_, running) => {
+      const { length } = running.stdout;
+      return eventually(() => running.stdout.includes("debited\ncredited", length));
+    },
+  },
   "docs/operating/service.md#with-jobs-probes-and-metrics": wholeService(),
   "docs/recipes/shards.md#shards": {
     ready: (_, running) => running.waitForOutput(/(shard \d+, token \d+\n){64}/),

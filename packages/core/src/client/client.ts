@@ -383,11 +383,15 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
    * connections, closes the servers, and then calls `close()`. Jobs have until 3 s before `timeoutMs`, and requests
    * until 2 s before it. Their connections are then cut. Below a timeout of 8 s, these margins shrink in proportion.
    *
+   * Before it ends the session, it waits until no lock and no item from `queue.take()` is held: for each at most until
+   * `timeoutMs` after its acquisition, and until 1 s before the deadline. It logs what is still held then. Stop your own
+   * timers and consumers before the call, and release a lock that the process holds for its whole life.
+   *
    * It does not close WebSockets or HTTP/2 sessions, and waits for them until 1 s before `timeoutMs`. It installs no
    * signal handlers, and does not exit the process.
    *
-   * A second call waits for the first, whose options and servers apply. Do not await the call in a request handler or a
-   * job: it waits for that request or job until its time is up.
+   * A second call waits for the first, whose options and servers apply. Do not await the call in a request handler, a
+   * job or a lock's callback: it waits for that work until its time is up.
    *
    * It does not see the requests that began before the call. If one outlasts the drain, a large body that is still being
    * sent is cut, and Fastify responds to the next request on its connection with 503.

@@ -235,14 +235,19 @@ export class Drain {
 
   #logRunning(timeoutMs: number): void {
     if (this.#running.size === 0) return;
-    const running = [...new Set(Array.from(this.#running, ({ name }) => name))];
-    const more = running.length > maxLoggedNames ? ` and ${running.length - maxLoggedNames} more` : "";
-    const names = running.slice(0, maxLoggedNames).join(", ");
-    this.#client.logger.warn(`drain() timed out after ${timeoutMs} ms; still running: ${names}${more}`);
+    const names = listNames(Array.from(this.#running, ({ name }) => name));
+    this.#client.logger.warn(`drain() timed out after ${timeoutMs} ms; still running: ${names}`);
   }
 }
 
 const maxLoggedNames = 20;
+
+/** Joins the distinct names for a log message. */
+export function listNames(names: readonly string[]): string {
+  const distinct = [...new Set(names)];
+  const more = distinct.length > maxLoggedNames ? ` and ${distinct.length - maxLoggedNames} more` : "";
+  return distinct.slice(0, maxLoggedNames).join(", ") + more;
+}
 
 /** How long the drain waits for a `register()` in flight, in milliseconds. */
 const registeringWaitMs = 1_000;

@@ -1,47 +1,28 @@
 /**
- * Implements `client.shutdown()`. HTTP servers are described by their shape, so that this imports no HTTP module.
+ * Implements `client.shutdown()`.
  *
  * @module
  */
 
 import { defineCallOptions, type OptionNames } from "../arguments/arguments.ts";
-import { checkNumber, invalidArgument } from "../arguments/ranges.ts";
+import { checkNumber } from "../arguments/ranges.ts";
 import { pause } from "../async/abort.ts";
 import { checkCallOptions } from "../async/deadline.ts";
-import { attempted } from "../async/promises.ts";
 import type { Logger } from "../diagnostics/logger.ts";
 import { noop } from "../runtime/noop.ts";
 import { timers } from "../time/timers.ts";
-import type { DrainOptions } from "./drain.ts";
-
-/** A server of `node:http`, `node:https` or `node:http2`, as Express, Koa and Hono return it. */
-export interface HttpServer {
-  readonly listening: boolean;
-  keepAliveTimeout?: number;
-  prependListener(event: "request", listener: (request: HttpRequest, response: HttpResponse) => void): unknown;
-  close(callback: (error?: Error) => void): unknown;
-  closeAllConnections?(): void;
-}
-
-type HttpRequest = { readonly httpVersionMajor: number };
-interface HttpResponse {
-  readonly headersSent: boolean;
-  readonly writableEnded: boolean;
-  setHeader(name: string, value: string): unknown;
-  once(event: "close", listener: () => void): unknown;
-}
-
-/** An application that closes its own server, such as a Fastify instance. */
-export interface HttpApp {
-  readonly server: HttpServer;
-  close(): PromiseLike<unknown>;
-}
+import { type DrainOptions, listNames } from "./drain.ts";
+import { holdsOf } from "./holds.ts";
+import { appOf, ClosingServer, type HttpApp, type HttpServer } from "./http-servers.ts";
 
 /** The options of `client.shutdown()`. */
 export interface ShutdownOptions {
   /** The servers to close after the drain. For Fastify, pass the instance, so that its hooks run. Default: none. */
   readonly httpServers?: readonly (HttpServer | HttpApp)[] | undefined;
-  /** The call resolves within this many milliseconds. Default 28 000. */
+  /**
+   * The call resolves within this many milliseconds. It also waits for no lock or item that has been held for longer
+   * (with `Infinity`, for longer than the default). Default 28 000.
+   */
   readonly timeoutMs?: number | undefined;
   /**
    * How long to keep serving, so that callers and load balancers can move away. It applies if a server is listening or
@@ -56,12 +37,13 @@ const names: OptionNames<ShutdownOptions> = defineCallOptions({
   minDurationMs: true,
 });
 
-const flushPollMs = 10;
+const defaultTimeoutMs = 28_000;
 
 const context = { op: "shutdown", options: names };
 
 interface Owner {
   readonly logger: Logger;
+  readonly closed: Promise<unknown>;
   drain(options: DrainOptions): Promise<void>;
   close(options: { readonly timeoutMs: number }): Promise<void>;
 }
@@ -83,7 +65,7 @@ export class Shutdown {
 
   async start(options: ShutdownOptions): Promise<void> {
     checkCallOptions(options, context);
-    const { httpServers = [], timeoutMs = 28_000, minDurationMs = Math.min(5_000, timeoutMs / 2) } = options;
+    const { httpServers = [], timeoutMs = defaultTimeoutMs, minDurationMs = Math.min(5_000, timeoutMs / 2) } = options;
     checkNumber("minDurationMs", minDurationMs, { min: 0, max: Number.MAX_SAFE_INTEGER }, context);
     const apps = [httpServers].flat().map(appOf);
     if (this.#done === undefined) {
@@ -102,51 +84,40 @@ export class Shutdown {
 
   async #run(timeoutMs: number, minDurationMs: number): Promise<void> {
     const client = this.#client;
-    const servers = this.#apps.map(({ server }) => server);
+    const servers = this.#apps.map((app) => new ClosingServer(app));
     // The last three steps each keep some time: the last requests, the close hooks, and the end of the session.
     const stepMs = Math.min(1_000, timeoutMs / 8);
     const deadline = timers.performance.now() + timeoutMs;
     const msBefore = (steps: number): number =>
       Math.max(0, Math.round(deadline - steps * stepMs - timers.performance.now()));
 
-    const responses = new Set<HttpResponse>();
-    for (const server of servers) endKeepAlive(server, responses);
     // Without a registration, drain() does not wait for a load balancer.
-    const serving = servers.some(({ listening }) => listening) && pause(Math.min(minDurationMs, msBefore(3)));
+    const serving = this.#apps.some(({ server }) => server.listening) && pause(Math.min(minDurationMs, msBefore(3)));
     await Promise.all([client.drain({ timeoutMs: msBefore(3), minDurationMs }), serving]);
 
-    // server.close() takes a connection for idle once its response has ended, although the body is still being sent.
-    while (msBefore(3) > 0 && [...responses].some(({ writableEnded }) => writableEnded)) await pause(flushPollMs);
-    // For the requests that began before the call. 0 would disable the timeout.
-    for (const server of servers) server.keepAliveTimeout = 1;
+    // A close hook may close the database that a holder still needs.
+    const holds = holdsOf(client);
+    holds.maxAgeMs = Number.isFinite(timeoutMs) ? timeoutMs : defaultTimeoutMs;
+    // But a hold may also end only with its connection, so the hooks keep half of the time.
+    const keptMs = Math.floor(Math.min(msBefore(3), holds.maxAgeMs) / 2);
+    if (servers.length > 0) await holds.waitForCurrent(() => msBefore(3) - keptMs);
+
+    await ClosingServer.flush(servers, () => msBefore(3) > 0);
     const failed = (error: unknown): void => client.logger.error("shutdown() failed to close a server", { error });
-    const closed = Promise.all(this.#apps.map((app) => attempted(async () => app.close()).catch(failed)));
+    const closed = Promise.all(servers.map((server) => server.close(stepMs / 4).catch(failed)));
     if (!(await resolvesWithin(msBefore(2), closed))) {
       client.logger.warn(`shutdown() is closing the remaining HTTP connections, to end within ${timeoutMs} ms`);
-      for (const server of servers) {
-        // A hook that hangs can keep an application from closing its server.
-        if (server.listening) server.close(noop);
-        server.closeAllConnections?.();
-      }
+      for (const server of servers) server.cutConnections();
       await resolvesWithin(msBefore(1), closed);
     }
+
+    const held = listNames(await holds.end(() => msBefore(1)));
+    const advice = "Stop timers and consumers first, and release a lifelong lock before the call";
+    if (held !== "") client.logger.warn(`shutdown() is ending the session; still held: ${held}. ${advice}`);
     // An earlier close() keeps its own timeout, which may be longer.
     const closing = client.close({ timeoutMs: Math.min(2_000, msBefore(0)) });
     await resolvesWithin(msBefore(0), closing);
   }
-}
-
-/**
- * Callers must leave their connections before `server.close()` resets one that they are about to use.
- *
- * @param responses receives each further response until it has been sent
- */
-function endKeepAlive(server: HttpServer, responses: Set<HttpResponse>): void {
-  server.prependListener("request", ({ httpVersionMajor }, response) => {
-    if (httpVersionMajor === 1 && !response.headersSent) response.setHeader("connection", "close");
-    responses.add(response);
-    response.once("close", () => responses.delete(response));
-  });
 }
 
 async function resolvesWithin(timeoutMs: number, work: Promise<unknown>): Promise<boolean> {
@@ -154,15 +125,4 @@ async function resolvesWithin(timeoutMs: number, work: Promise<unknown>): Promis
   void work.then(() => resolved.abort());
   await pause(timeoutMs, resolved.signal);
   return resolved.signal.aborted;
-}
-
-function appOf(given: HttpServer | HttpApp, index: number): HttpApp {
-  if (typeof given?.close === "function") {
-    // The callback's only error is that the server was not listening.
-    if ("prependListener" in given) return { server: given, close: () => new Promise((done) => given.close(done)) };
-    if (typeof given.server?.prependListener === "function") return given;
-  }
-  const rule = "an HTTP server, such as the result of app.listen(), or a Fastify instance";
-  // An Express app is a function, and the message would show its source code.
-  throw invalidArgument(`httpServers[${index}]`, rule, typeof given === "function" ? {} : given, context);
 }

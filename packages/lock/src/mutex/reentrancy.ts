@@ -11,7 +11,8 @@ export function withReentrancy(inner: Acquirer, owners: OwnerScope, client: Clie
   return (options, signal, waits, extension) => {
     const owner = owners.ownerOf(options);
     const acquire = (): Promise<Lease | undefined> => inner(options, signal, waits, extension);
-    return owner === undefined ? acquire() : owners.acquire(owner, () => holds.enter(owner, signal, waits, acquire));
+    if (owner === undefined) return owners.warnIfStuck(acquire());
+    return owners.acquire(owner, () => holds.enter(owner, signal, waits, acquire));
   };
 }
 

@@ -57,7 +57,7 @@ export abstract class ModeLock<Held extends Lease = Lease> extends Lock<ReadWrit
   /** @param other the lock of the other mode, if it was constructed first */
   constructor(client: Client, queue: WaitQueue, mode: "read" | "write", options: LockOptions, other?: ModeLock) {
     super(client, queue.directory, options, acquireOptions, `${mode}-lock`);
-    this.owners = other?.owners ?? new OwnerScope();
+    this.owners = other?.owners ?? new OwnerScope(client, queue.directory);
     this.#shared = other === undefined ? { acquisitions: new OwnerAcquisitions(), holds: [] } : other.#shared;
     this.#shared.holds.push(this.holds);
     this.#queue = queue;

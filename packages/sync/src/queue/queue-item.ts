@@ -173,6 +173,8 @@ export class LeasedItem<Value> implements QueueItem<Value> {
   #stopWaiting: ((error: unknown) => void) | undefined;
   #tracksCalls = false;
   #calls: TrackedCalls | undefined;
+  #isReleasing = false;
+  #hold: { readonly validUntil: number } | undefined;
 
   constructor(options: LeasedItemOptions<Value>) {
     const { read, claim, value, queue, onSuspended, logger } = options;
@@ -236,6 +238,15 @@ export class LeasedItem<Value> implements QueueItem<Value> {
   /** Undefined after a loss or a timeout. */
   static leaseOf(item: LeasedItem<unknown>): NodeLease | undefined {
     return item.#interruption === undefined ? item.#lease : undefined;
+  }
+
+  /** What a shutdown waits for. It includes the release, which takes several requests to delay an item. */
+  static holdOf(item: LeasedItem<unknown>): { readonly validUntil: number } {
+    return (item.#hold ??= {
+      get validUntil() {
+        return (item.#isReleasing ? item.#options.read.session : item).validUntil;
+      },
+    });
   }
 
   /** Aborts the signal, and fails an ack that is waiting for its `with`. */
@@ -382,6 +393,7 @@ export class LeasedItem<Value> implements QueueItem<Value> {
     if (this.#release?.countAttempt === false) claim.refund();
     // An item whose attempts are not counted would otherwise be redelivered forever, ahead of all others.
     let skipMs = claim.isCounted || this.#release?.isDelivered !== true ? undefined : unmovableMs;
+    this.#isReleasing = true;
     try {
       try {
         if (destination !== undefined) skipMs = await this.#moveOrSkip(destination);
@@ -392,6 +404,7 @@ export class LeasedItem<Value> implements QueueItem<Value> {
       // The end of the session also releases the item, whether the client or the server notices it first.
       if (!(error instanceof SessionExpiredError || read.session.signal.aborted)) throw error;
     } finally {
+      this.#isReleasing = false;
       onEnd(skipMs);
     }
   }

@@ -10,6 +10,7 @@ import {
   defaultContenderId,
   drainOf,
   Format,
+  holdsOf,
   invalidArgument,
   peekState,
   RunningJob,
@@ -232,11 +233,14 @@ export class Queue<Value = unknown, Input = Value> {
 
   /**
    * Waits for one item and claims it. The caller holds it until it is acked or released, or its lease is lost.
+   * `client.shutdown()` waits for that.
    *
    * @throws TimeoutError, AbortedError; ClosedError; EphemeralLimitError; a permanent error such as NoAuthError
    */
   async take(options: CallOptions = {}): Promise<QueueItem<Value>> {
-    return LeasedItem.deliver(await this.#withDeadline("take", options, (signal) => this.#take(signal)));
+    const holds = holdsOf(this.#client);
+    const item = await this.#withDeadline("take", options, (signal) => holds.begin(() => this.#take(signal)));
+    return LeasedItem.deliver(await holds.add(`an item of queue ${this.path}`, item, LeasedItem.holdOf(item)));
   }
 
   /** The number of items in the queue, including delayed and claimed ones. Costs one request. */

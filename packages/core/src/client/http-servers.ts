@@ -1,0 +1,134 @@
+/**
+ * The HTTP part of `client.shutdown()`. Servers are described by their shape, so that this imports no HTTP module.
+ *
+ * @module
+ */
+
+import { invalidArgument } from "../arguments/ranges.ts";
+import { pause } from "../async/abort.ts";
+import { attempted } from "../async/promises.ts";
+import { noop } from "../runtime/noop.ts";
+import { nextImmediate, timers } from "../time/timers.ts";
+
+/** A server of `node:http`, `node:https` or `node:http2`, as Express, Koa and Hono return it. */
+export interface HttpServer {
+  readonly listening: boolean;
+  keepAliveTimeout?: number;
+  prependListener(event: "request", listener: (request: HttpRequest, response: HttpResponse) => void): unknown;
+  on?(event: "connection", listener: () => void): unknown;
+  close(callback: (error?: Error) => void): unknown;
+  closeIdleConnections?(): void;
+  closeAllConnections?(): void;
+}
+
+type HttpRequest = { readonly httpVersionMajor: number };
+interface HttpResponse {
+  shouldKeepAlive?: boolean;
+  readonly headersSent: boolean;
+  readonly writableEnded: boolean;
+  setHeader(name: string, value: string): unknown;
+  writeHead(statusCode: number): unknown;
+  once(event: "close", listener: () => void): unknown;
+}
+
+/** An application that closes its own server, such as a Fastify instance. */
+export interface HttpApp {
+  readonly server: HttpServer;
+  close(): PromiseLike<unknown>;
+}
+
+const flushPollMs = 10;
+
+/** One server during a shutdown. From its construction on, each response ends its connection. */
+export class ClosingServer {
+  readonly #app: HttpApp;
+  /** The responses that have not been sent completely. */
+  readonly #responses = new Set<HttpResponse>();
+  /** The time of the last connection. One may have been accepted just before the shutdown. */
+  #acceptedAt = timers.performance.now();
+  readonly #ended = new AbortController();
+
+  constructor(app: HttpApp) {
+    this.#app = app;
+    app.server.on?.("connection", () => (this.#acceptedAt = timers.performance.now()));
+    // Callers must leave their connections before server.close() resets one that they are about to use.
+    app.server.prependListener("request", ({ httpVersionMajor }, response) => {
+      if (httpVersionMajor === 1 && !response.headersSent) endConnectionAfter(response);
+      this.#responses.add(response);
+      response.once("close", () => this.#responses.delete(response));
+    });
+  }
+
+  /** `server.close()` takes a connection for idle once its response has ended, although the body is still being sent. */
+  static async flush(servers: readonly ClosingServer[], hasTime: () => boolean): Promise<void> {
+    while (hasTime() && servers.some((server) => server.#isSending)) await pause(flushPollMs);
+  }
+
+  get #isSending(): boolean {
+    return [...this.#responses].some(({ writableEnded }) => writableEnded);
+  }
+
+  /** @param firstRequestMs how long a new connection has to send its request */
+  close(firstRequestMs: number): Promise<unknown> {
+    const { server } = this.#app;
+    // For the requests that began before the call. 0 would disable the timeout.
+    server.keepAliveTimeout = 1;
+    const closeIdle = server.closeIdleConnections?.bind(server);
+    if (closeIdle !== undefined) server.closeIdleConnections = () => void this.#whenIdle(firstRequestMs, closeIdle);
+    return attempted(async () => this.#app.close()).finally(() => this.#ended.abort());
+  }
+
+  cutConnections(): void {
+    const { server } = this.#app;
+    // A hook that hangs can keep an application from closing its server.
+    if (server.listening) server.close(noop);
+    server.closeAllConnections?.();
+    this.#ended.abort();
+  }
+
+  /** In Node.js 26, `server.close()` also takes a connection for idle if its first request has not been read yet. */
+  async #whenIdle(firstRequestMs: number, closeIdle: () => void): Promise<void> {
+    const { signal } = this.#ended;
+    const waitMs = Math.ceil(this.#acceptedAt + firstRequestMs - timers.performance.now());
+    await pause(Math.max(1, waitMs), signal);
+    // Node.js reads its sockets between a timer and an immediate, however long the event loop was blocked.
+    await nextImmediate();
+    while (!signal.aborted && this.#isSending) await pause(flushPollMs, signal);
+    closeIdle();
+  }
+}
+
+/** Gateways and event streams set or remove the `connection` header, so this acts when the headers are written. */
+function endConnectionAfter(response: HttpResponse): void {
+  // For callers that bypass the wrapper, as the alias writeHeader() does.
+  response.shouldKeepAlive = false;
+  const writeHead = response.writeHead.bind(response) as (...parts: unknown[]) => unknown;
+  const isHeaders = (part: unknown): part is object => typeof part === "object" && part !== null;
+  response.writeHead = (...parts: unknown[]) => {
+    // After setHeader(), Node.js rejects a list of pairs, and version 20 keeps only the last of a list's repeated names.
+    if (!parts.some(isHeaders)) response.setHeader("connection", "close");
+    return writeHead(...parts.map((part) => (isHeaders(part) ? withConnectionClose(part) : part)));
+  };
+}
+
+/** @param headers an object, a list of pairs, or a list in which names and values alternate */
+function withConnectionClose(headers: object): object {
+  const isKept = (name: unknown): boolean => String(name).toLowerCase() !== "connection";
+  if (!Array.isArray(headers)) {
+    return { ...Object.fromEntries(Object.entries(headers).filter(([name]) => isKept(name))), connection: "close" };
+  }
+  const list: unknown[] = Array.isArray(headers[0]) ? headers.flat() : headers;
+  return [...list.filter((_, index) => isKept(list[index - (index % 2)])), "connection", "close"];
+}
+
+/** @throws InvalidArgumentError */
+export function appOf(given: HttpServer | HttpApp, index: number): HttpApp {
+  if (typeof given?.close === "function") {
+    // The callback's only error is that the server was not listening.
+    if ("prependListener" in given) return { server: given, close: () => new Promise((done) => given.close(done)) };
+    if (typeof given.server?.prependListener === "function") return given;
+  }
+  const rule = "an HTTP server, such as the result of app.listen(), or a Fastify instance";
+  // An Express app is a function, and the message would show its source code.
+  throw invalidArgument(`httpServers[${index}]`, rule, typeof given === "function" ? {} : given, { op: "shutdown" });
+}
