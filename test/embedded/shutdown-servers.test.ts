@@ -2,16 +2,18 @@ import { once } from "node:events";
 import http from "node:http";
 import https from "node:https";
 import { createRequire } from "node:module";
-import type { AddressInfo, Server } from "node:net";
+import { type AddressInfo, createConnection, type Server } from "node:net";
 import { text } from "node:stream/consumers";
-import { serve } from "@hono/node-server";
+import { setImmediate as nextImmediate } from "node:timers/promises";
+import { getRequestListener, serve } from "@hono/node-server";
 import { type Client, connect, InvalidArgumentError, type ShutdownOptions } from "@quorate/core";
 import { drainOf } from "@quorate/core/internal";
 import { EmbeddedServer } from "@quorate/testing";
 import { fastify } from "fastify";
 import { Hono } from "hono";
+import { streamSSE } from "hono/streaming";
 import Koa from "koa";
-import { afterEach, beforeEach, describe, expect, onTestFinished, test } from "vitest";
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { certificateFor } from "../support/certificates.ts";
 
 // shutdown.test.ts checks the deadlines in virtual time.
@@ -249,4 +251,135 @@ test("the disposal of the client waits for a shutdown() that is serving", async 
   finishJob();
   await disposing;
   expect([client.state, server.listening]).toEqual(["closed", false]);
+});
+
+describe("shutdown() sends `connection: close` and both cookies", () => {
+  const cookies = ["a=1", "b=2"];
+  const headers = Object.freeze({ Connection: "keep-alive", "Set-Cookie": cookies, Vary: "connection" });
+  const otherPairs = [...cookies.map((cookie) => ["Set-Cookie", cookie]), ["Vary", "connection"]];
+  const pairs = [["Connection", "keep-alive"], ...otherPairs];
+  const body = "data: ok\n\n";
+
+  function setHeaders(response: http.ServerResponse): http.ServerResponse {
+    for (const [name, value] of Object.entries(headers)) response.setHeader(name, value);
+    return response;
+  }
+
+  async function responseInDrain(listener: http.RequestListener): Promise<unknown> {
+    const { server } = await listening(http.createServer(listener).listen(0, host));
+    const { port } = server.address() as AddressInfo;
+    const endJob = drainOf(client).track("a job");
+    const done = client.shutdown({ httpServers: [server], minDurationMs: 0, timeoutMs: 120_000 });
+    const agent = new http.Agent({ keepAlive: true });
+    try {
+      const [response] = (await once(http.get({ host, port, agent }), "response")) as [http.IncomingMessage];
+      return { ...response.headers, body: await text(response) };
+    } finally {
+      agent.destroy();
+      endJob();
+      await done;
+    }
+  }
+
+  const expected = { connection: "close", "set-cookie": cookies, vary: "connection", body };
+  const handlers: Record<string, (response: http.ServerResponse) => unknown> = {
+    "sets keep-alive with setHeader()": setHeaders,
+    "sets keep-alive, and passes other headers to writeHead()": (response) =>
+      setHeaders(response).writeHead(200, ["Age", "1"]),
+    "passes keep-alive to writeHead() in an object": (response) => response.writeHead(200, headers),
+    "passes keep-alive to writeHead() after a status message": (response) => response.writeHead(200, "Fine", headers),
+    "passes keep-alive to writeHead() in a flat list": (response) => response.writeHead(200, pairs.flat()),
+    "passes keep-alive to writeHead() in a list of pairs": (response) => response.writeHead(200, pairs),
+    "forwards raw headers without keep-alive": (response) => response.writeHead(200, otherPairs.flat()),
+    "removes the connection header": (response) => setHeaders(response).removeHeader("connection"),
+  };
+
+  test.for(Object.entries(handlers))("if the handler %s", async ([, prepare]) => {
+    const received = await responseInDrain((_, response) => {
+      try {
+        prepare(response);
+        response.end(body);
+      } catch (error) {
+        response.end(String(error));
+      }
+    });
+    expect(received).toMatchObject(expected);
+  });
+
+  function honoListener(app: Hono): http.RequestListener {
+    const listener = getRequestListener(app.fetch, { overrideGlobalObjects: false });
+    return (request, response) => void listener(request, response);
+  }
+
+  test("if a Hono handler returns streamSSE()", async () => {
+    const app = new Hono().get("/", (context) => {
+      for (const [name = "", value] of otherPairs) context.header(name, value, { append: true });
+      return streamSSE(context, (stream) => stream.writeSSE({ data: "ok" }));
+    });
+    expect(await responseInDrain(honoListener(app))).toMatchObject(expected);
+  });
+
+  test("if a Hono handler returns the result of fetch()", async () => {
+    await using upstream = http.createServer((_, response) => setHeaders(response).end(body));
+    await listening(upstream.listen(0, host));
+    const app = new Hono().get("/", () => fetch(`http://${host}:${(upstream.address() as AddressInfo).port}/`));
+    expect(await responseInDrain(honoListener(app))).toMatchObject(expected);
+  });
+});
+
+// server.close() resets such connections in Node.js 26, on which test/runtimes/shutdown.test.ts runs this file.
+describe("shutdown() serves the first request of a connection", () => {
+  /** Resolves when the server has accepted the connection. `send()` resolves with the raw response, or the error. */
+  async function openConnection(server: Server): Promise<{ send(): Promise<string> }> {
+    const socket = createConnection((server.address() as AddressInfo).port, host);
+    onTestFinished(() => void socket.destroy());
+    const response = text(socket).catch(String);
+    await Promise.all([once(server, "connection"), once(socket, "connect")]);
+    return {
+      send() {
+        socket.write("POST / HTTP/1.1\r\nHost: orders\r\nContent-Length: 0\r\n\r\n");
+        return response;
+      },
+    };
+  }
+
+  const served = /^HTTP\/1.1 200 .*connection: close.*paid$/is;
+  let server: http.Server;
+
+  beforeEach(async () => {
+    ({ server } = await listening(http.createServer((_, response) => response.end("paid")).listen(0, host)));
+  });
+
+  test("if it has arrived but is unread when the server closes", async () => {
+    const connection = await openConnection(server);
+    let response: Promise<string> | undefined;
+    const close = (): Promise<unknown> => {
+      response = connection.send();
+      return once(server.close(), "close");
+    };
+    // By then, the 250 ms that a new connection has for its request are over.
+    await client.shutdown({ httpServers: [{ server, close }], minDurationMs: 300, timeoutMs: 120_000 });
+    expect(await response).toMatch(served);
+  });
+
+  test.for([
+    ["just before the call", 0],
+    ["at the end of the drain", 1_000],
+  ] as const)("that was accepted %s, if it arrives 200 ms after the server closes", async ([, minDurationMs]) => {
+    // Quorate ignores fake timers while it has sockets of its own.
+    await client.close();
+    await zookeeper.close();
+    vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "performance"] });
+    onTestFinished(() => void vi.useRealTimers());
+
+    const early = minDurationMs === 0 ? await openConnection(server) : undefined;
+    const done = client.shutdown({ httpServers: [server], minDurationMs });
+    await vi.advanceTimersByTimeAsync(Math.max(0, minDurationMs - 1));
+    const connection = early ?? (await openConnection(server));
+    await vi.advanceTimersByTimeAsync(201);
+    await nextImmediate();
+    expect(server.listening).toBe(false);
+    expect(await connection.send()).toMatch(served);
+    await done;
+  });
 });
