@@ -87,16 +87,18 @@ export class Holds {
   }
 
   #awaitsAny(holds: readonly Hold[]): boolean {
-    return holds.some((hold) => timers.performance.now() < hold.acquiredAt + this.maxAgeMs && isHeld(hold));
+    const now = timers.performance.now();
+    return peek(() => holds.some((hold) => now < hold.acquiredAt + this.maxAgeMs && isHeld(hold, now)));
   }
 
   #sweep(): readonly Hold[] {
-    this.#holds = this.#holds.filter(isHeld);
+    const now = timers.performance.now();
+    this.#holds = peek(() => this.#holds.filter((hold) => isHeld(hold, now)));
     this.#sweepSize = Math.max(minSweepSize, 2 * this.#holds.length);
     return this.#holds;
   }
 }
 
-function isHeld({ validity }: Hold): boolean {
-  return timers.performance.now() < peek(() => validity.deref()?.validUntil ?? 0);
+function isHeld({ validity }: Hold, now: number): boolean {
+  return now < (validity.deref()?.validUntil ?? 0);
 }
