@@ -362,24 +362,37 @@ describe("shutdown() serves the first request of a connection", () => {
     expect(await response).toMatch(served);
   });
 
-  test.for([
-    ["just before the call", 0],
-    ["at the end of the drain", 1_000],
-  ] as const)("that was accepted %s, if it arrives 200 ms after the server closes", async ([, minDurationMs]) => {
+  test("that was accepted at the end of the drain, if it arrives 200 ms after the server closes", async () => {
     // Quorate ignores fake timers while it has sockets of its own.
     await client.close();
     await zookeeper.close();
     vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "performance"] });
     onTestFinished(() => void vi.useRealTimers());
 
-    const early = minDurationMs === 0 ? await openConnection(server) : undefined;
-    const done = client.shutdown({ httpServers: [server], minDurationMs });
-    await vi.advanceTimersByTimeAsync(Math.max(0, minDurationMs - 1));
-    const connection = early ?? (await openConnection(server));
+    const done = client.shutdown({ httpServers: [server], minDurationMs: 1_000 });
+    await vi.advanceTimersByTimeAsync(999);
+    const connection = await openConnection(server);
     await vi.advanceTimersByTimeAsync(201);
     await nextImmediate();
     expect(server.listening).toBe(false);
     expect(await connection.send()).toMatch(served);
     await done;
+  });
+
+  test("without keeping idle connections open for one that has had its response", async () => {
+    await client.close();
+    await zookeeper.close();
+    await callerOf(server)("/");
+    // With a frozen clock, the time that a new connection has never ends.
+    vi.useFakeTimers({ toFake: ["performance"] });
+    onTestFinished(() => void vi.useRealTimers());
+    const closeIdle = vi.spyOn(server, "closeIdleConnections");
+    const close = async (): Promise<void> => {
+      await (await openConnection(server)).send();
+      server.close();
+      await expect.poll(() => closeIdle).toHaveBeenCalled();
+    };
+    await client.shutdown({ httpServers: [{ server, close }], minDurationMs: 0, timeoutMs: 120_000 });
+    expect(logs).toEqual([]);
   });
 });

@@ -141,6 +141,7 @@ export class WriteLock extends ModeLock<WriteLease> {
     const downgrade = async (): Promise<Lease> => {
       const reader = await this.#read().holdNested({ session, lease }, owner);
       await holdsOf(this.client).add(`read-lock ${this.path}`, reader);
+      holdsOf(this.client).extend(lease, reader);
       await lease.release();
       return reader;
     };

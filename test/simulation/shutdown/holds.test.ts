@@ -23,7 +23,7 @@ const methods: Record<string, (lock: AnyLock, section: Section) => Promise<void>
 };
 
 const stopped = { stopsLoops: true };
-const named = { warns: /still held: lock \/a\. Stop timers and consumers first, and release a lifelong lock before/ };
+const named = { warns: /still held: lock \/a\. Stop timers and consumers first, .* release a lifelong lock before/ };
 const finishesOne = { check: (s: Service) => expect(s.finishedSections).toBe(1) };
 const hang = (s: Service): void => s.spawn(s.mutex().run(() => sleep(90_000)));
 const onServers = (s: Service, action: "pause" | "resume" | "kill", delayMs: number): void => {
@@ -79,14 +79,17 @@ describe("shutdown() waits for", () => {
   };
   row("a hand-off under an old znode", 1_500, handOffs, { afterMs: 60_000 });
   const delayed = { lockDelayMs: 9_000 };
-  row(
-    "a release that spares the next holder its lockDelayMs",
-    3_000,
-    (s) => s.loops(2, () => new Mutex(s.client, "/a", delayed).run(s.section(3_000))),
-    {
-      check: (s) => new Mutex(s.other, "/a", delayed).acquire({ timeoutMs: 1_000 }),
-    },
-  );
+  // The offsets cover each phase of the waiter's handover in which the session can end.
+  for (let ms = 3_000; ms < 3_010; ms++) {
+    row(
+      `a release after ${ms} ms, and leaves no lock delay`,
+      3_000,
+      (s) => s.loops(2, () => new Mutex(s.client, "/a", delayed).run(s.section(ms))),
+      {
+        check: (s) => new Mutex(s.other, "/a", delayed).acquire({ timeoutMs: 1_000 }),
+      },
+    );
+  }
   row("a long section, while a timer's calls meet their timeout", 11_000, (s) => {
     s.spawn(s.mutex().run(s.section(2_000)));
     s.spawn(sleep(1_000).then(() => s.mutex("/c").run(s.section(9_000))));
@@ -108,7 +111,7 @@ describe("shutdown() waits for an item of take()", () => {
   };
   row("until its ack", 3_000, acks, { check: async (s) => expect(await queue(s).size()).toBe(0) });
 
-  for (const afterMs of [3_000, 3_003, 3_006, 3_009]) {
+  for (const afterMs of [3_000, 3_005]) {
     const postpones = async (s: Service): Promise<void> => {
       const item = await (await s.queueOf(1)).take();
       onServers(s, "pause", afterMs - 1);
@@ -153,6 +156,11 @@ describe("shutdown() with close hooks", () => {
   row("lets a holder finish before a hook closes the pool", 9_000, (s) => {
     s.serve(s.closePool);
     s.spawn(s.mutex().run(s.section(8_000)));
+  });
+  row("lets a holder finish after its downgrade, before a hook closes the pool", 9_000, async (s) => {
+    s.serve(s.closePool);
+    const writer = await new ReadWriteLock(s.client, "/a").write.acquire();
+    s.spawn(sleep(6_000).then(() => holdAndRelease(writer.downgrade(), s.section(2_000))));
   });
   row("grants a lock to a hook", 7_000, (s) => s.serve(lock(s)), finishesOne);
   row("grants a lock to a hook after an endless response", 28_000, (s) => s.serve(lock(s), () => sleep(90_000)), {

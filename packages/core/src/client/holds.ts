@@ -8,12 +8,12 @@ type Validity = { readonly validUntil: number };
 
 interface Hold {
   readonly name: string;
-  /** Weak, because an ended hold stays in the list until the next sweep. */
-  readonly validity: WeakRef<Validity>;
+  validity: Validity;
   readonly acquiredAt: number;
 }
 
 const holdsByClient = sharedState("holds", () => new WeakMap<object, Holds>());
+const holdsByLease = sharedState("holds-by-lease", () => new WeakMap<object, Map<object, Hold>>());
 
 const pollMs = 10;
 const minSweepSize = 32;
@@ -26,15 +26,18 @@ export function holdsOf(client: { readonly closed: Promise<unknown> }): Holds {
   return holds;
 }
 
-/**
- * The locks and taken items that `client.shutdown()` waits for. It polls them, so any kind of lease can take part, and a
- * release has nothing to report.
- */
+/** Forgets a released lease. A lease that does not call this is found by a later sweep, which costs more. */
+export function forgetHold(lease: object): void {
+  holdsByLease.get(lease)?.delete(lease);
+  holdsByLease.delete(lease);
+}
+
+/** The locks and taken items that `client.shutdown()` waits for. It polls them, so any kind of lease can take part. */
 export class Holds {
   /** An older hold is not awaited, because it is probably kept for the life of the process. */
   maxAgeMs: number = Number.POSITIVE_INFINITY;
   readonly #closed: Promise<unknown>;
-  #holds: Hold[] = [];
+  readonly #holds = new Map<object, Hold>();
   #sweepSize = minSweepSize;
   #isEnding = false;
 
@@ -51,7 +54,7 @@ export class Holds {
    * Records a lease that its caller is about to receive. If the session is about to end, it releases the lease instead,
    * and rejects with ClosedError after the close: an earlier unhandled rejection would end the process first.
    *
-   * @param validity replaces the lease's `validUntil`. The lease must keep a reference to it.
+   * @param validity replaces the lease's `validUntil`
    */
   add<T extends Validity & AsyncDisposable>(name: string, lease: T, validity: Validity = lease): T | Promise<never> {
     if (this.#isOver) {
@@ -59,14 +62,21 @@ export class Holds {
       void lease[Symbol.asyncDispose]();
       return this.#closed.then(() => Promise.reject(new ClosedError(`${name}: the client has shut down`)));
     }
-    if (this.#holds.length >= this.#sweepSize) this.#sweep();
-    this.#holds.push({ name, validity: new WeakRef(validity), acquiredAt: timers.performance.now() });
+    if (this.#holds.size >= this.#sweepSize) this.#sweep();
+    this.#holds.set(lease, { name, validity, acquiredAt: timers.performance.now() });
+    holdsByLease.set(lease, this.#holds);
     return lease;
+  }
+
+  /** Makes a wait for `lease` last until `successor` ends, because that continues its critical section. */
+  extend(lease: object, successor: Validity): void {
+    const hold = this.#holds.get(lease);
+    if (hold !== undefined) hold.validity = successor;
   }
 
   /** Waits for the current holds, and not for later ones. */
   async waitForCurrent(remainingMs: () => number): Promise<void> {
-    const current = [...this.#holds];
+    const current = [...this.#holds.values()];
     while (remainingMs() > 0 && this.#awaitsAny(current)) await pause(Math.min(pollMs, remainingMs()));
   }
 
@@ -77,28 +87,28 @@ export class Holds {
    */
   async end(remainingMs: () => number): Promise<string[]> {
     this.#isEnding = true;
-    while (this.#awaitsAny(this.#sweep()) && remainingMs() > 0) await pause(Math.min(pollMs, remainingMs()));
-    return this.#holds.map(({ name }) => name);
+    while (remainingMs() > 0 && !this.#isOver) await pause(Math.min(pollMs, remainingMs()));
+    this.#sweep();
+    return Array.from(this.#holds.values(), ({ name }) => name);
   }
 
   /** Whether the shutdown's last hold has ended, so that the client is about to close. */
   get #isOver(): boolean {
-    return this.#isEnding && !this.#awaitsAny(this.#holds);
+    return this.#isEnding && !this.#awaitsAny(this.#holds.values());
   }
 
-  #awaitsAny(holds: readonly Hold[]): boolean {
-    const now = timers.performance.now();
-    return peek(() => holds.some((hold) => now < hold.acquiredAt + this.maxAgeMs && isHeld(hold, now)));
+  #awaitsAny(holds: Iterable<Hold>): boolean {
+    const oldest = timers.performance.now() - this.maxAgeMs;
+    for (const hold of holds) if (hold.acquiredAt > oldest && isHeld(hold)) return true;
+    return false;
   }
 
-  #sweep(): readonly Hold[] {
-    const now = timers.performance.now();
-    this.#holds = peek(() => this.#holds.filter((hold) => isHeld(hold, now)));
-    this.#sweepSize = Math.max(minSweepSize, 2 * this.#holds.length);
-    return this.#holds;
+  #sweep(): void {
+    for (const [lease, hold] of this.#holds) if (!isHeld(hold)) forgetHold(lease);
+    this.#sweepSize = Math.max(minSweepSize, 2 * this.#holds.size);
   }
 }
 
-function isHeld({ validity }: Hold, now: number): boolean {
-  return now < (validity.deref()?.validUntil ?? 0);
+function isHeld({ validity }: Hold): boolean {
+  return timers.performance.now() < peek(() => validity.validUntil);
 }

@@ -15,13 +15,13 @@ export interface HttpServer {
   readonly listening: boolean;
   keepAliveTimeout?: number;
   prependListener(event: "request", listener: (request: HttpRequest, response: HttpResponse) => void): unknown;
-  on?(event: "connection", listener: () => void): unknown;
+  on?(event: "connection", listener: (socket: Pick<HttpResponse, "once">) => void): unknown;
   close(callback: (error?: Error) => void): unknown;
   closeIdleConnections?(): void;
   closeAllConnections?(): void;
 }
 
-type HttpRequest = { readonly httpVersionMajor: number };
+type HttpRequest = { readonly httpVersionMajor: number; readonly socket?: unknown };
 interface HttpResponse {
   shouldKeepAlive?: boolean;
   readonly headersSent: boolean;
@@ -44,15 +44,19 @@ export class ClosingServer {
   readonly #app: HttpApp;
   /** The responses that have not been sent completely. */
   readonly #responses = new Set<HttpResponse>();
-  /** The time of the last connection. One may have been accepted just before the shutdown. */
-  #acceptedAt = timers.performance.now();
+  /** When each connection without a request was accepted. One with TLS stays until its response has closed it. */
+  readonly #unused = new Map<unknown, number>();
   readonly #ended = new AbortController();
 
   constructor(app: HttpApp) {
     this.#app = app;
-    app.server.on?.("connection", () => (this.#acceptedAt = timers.performance.now()));
+    app.server.on?.("connection", (socket) => {
+      this.#unused.set(socket, timers.performance.now());
+      socket.once("close", () => this.#unused.delete(socket));
+    });
     // Callers must leave their connections before server.close() resets one that they are about to use.
-    app.server.prependListener("request", ({ httpVersionMajor }, response) => {
+    app.server.prependListener("request", ({ httpVersionMajor, socket }, response) => {
+      this.#unused.delete(socket);
       if (httpVersionMajor === 1 && !response.headersSent) endConnectionAfter(response);
       this.#responses.add(response);
       response.once("close", () => this.#responses.delete(response));
@@ -89,11 +93,10 @@ export class ClosingServer {
   /** In Node.js 26, `server.close()` also takes a connection for idle if its first request has not been read yet. */
   async #whenIdle(firstRequestMs: number, closeIdle: () => void): Promise<void> {
     const { signal } = this.#ended;
-    const waitMs = Math.ceil(this.#acceptedAt + firstRequestMs - timers.performance.now());
-    await pause(Math.max(1, waitMs), signal);
+    const isNew = (acceptedAt: number): boolean => timers.performance.now() < acceptedAt + firstRequestMs;
     // Node.js reads its sockets between a timer and an immediate, however long the event loop was blocked.
-    await nextImmediate();
-    while (!signal.aborted && this.#isSending) await pause(flushPollMs, signal);
+    do await pause(1, signal).then(nextImmediate);
+    while (!signal.aborted && (this.#isSending || [...this.#unused.values()].some(isNew)));
     closeIdle();
   }
 }

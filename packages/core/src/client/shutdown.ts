@@ -112,7 +112,7 @@ export class Shutdown {
     }
 
     const held = listNames(await holds.end(() => msBefore(1)));
-    const advice = "Stop timers and consumers first, and release a lifelong lock before the call";
+    const advice = "Stop timers and consumers first, abort waiting calls, and release a lifelong lock before the call";
     if (held !== "") client.logger.warn(`shutdown() is ending the session; still held: ${held}. ${advice}`);
     // An earlier close() keeps its own timeout, which may be longer.
     const closing = client.close({ timeoutMs: Math.min(2_000, msBefore(0)) });

@@ -1,5 +1,5 @@
 import { type Lease, LeaseLostError } from "@quorate/core";
-import { LeaseView, timers } from "@quorate/core/internal";
+import { forgetHold, LeaseView, timers } from "@quorate/core/internal";
 
 /** One of several handles on a shared lease. Each handle is released separately. */
 export class LeaseHandle extends LeaseView {
@@ -34,6 +34,7 @@ export class LeaseHandle extends LeaseView {
 
   #end(releaseShared: () => Promise<void>): Promise<void> {
     this.#releasedAt = Math.min(this.#releasedAt, timers.performance.now());
+    forgetHold(this);
     this.#released ??= this.#onRelease() ? releaseShared() : Promise.resolve();
     return this.#released;
   }

@@ -11,6 +11,7 @@ import {
 import {
   catchNoAuth,
   checkNumber,
+  holdsOf,
   joinPath,
   nodeName,
   parentPath,
@@ -41,9 +42,10 @@ export function withLockDelay(attempt: Attempt, client: Client, path: string, de
       release: (_, holderPath) => marker?.release() ?? deleteOwnNode(session, holderPath),
     });
     if (lease === undefined) return undefined;
-    marker = new HoldMarker(session, lease.path);
+    const own = (marker = new HoldMarker(session, lease.path));
     try {
-      await marker.claim(lease, delayMs, options);
+      // A marker that is written at the end of a shutdown would stay, and delay the next holder.
+      await holdsOf(client).begin(() => own.claim(lease, delayMs, options));
       return lease;
     } catch (error) {
       await lease[Symbol.asyncDispose]();

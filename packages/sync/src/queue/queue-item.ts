@@ -11,6 +11,7 @@ import {
   checkOptions,
   defineCallOptions,
   defineOptions,
+  forgetHold,
   formatIssue,
   type Invalid,
   invalidArgument,
@@ -174,7 +175,6 @@ export class LeasedItem<Value> implements QueueItem<Value> {
   #tracksCalls = false;
   #calls: TrackedCalls | undefined;
   #isReleasing = false;
-  #hold: { readonly validUntil: number } | undefined;
 
   constructor(options: LeasedItemOptions<Value>) {
     const { read, claim, value, queue, onSuspended, logger } = options;
@@ -242,11 +242,11 @@ export class LeasedItem<Value> implements QueueItem<Value> {
 
   /** What a shutdown waits for. It includes the release, which takes several requests to delay an item. */
   static holdOf(item: LeasedItem<unknown>): { readonly validUntil: number } {
-    return (item.#hold ??= {
+    return {
       get validUntil() {
         return (item.#isReleasing ? item.#options.read.session : item).validUntil;
       },
-    });
+    };
   }
 
   /** Aborts the signal, and fails an ack that is waiting for its `with`. */
@@ -358,6 +358,7 @@ export class LeasedItem<Value> implements QueueItem<Value> {
         throw completion.kind === "lost" ? lost : completion.cause;
       });
       this.#state = "ended";
+      forgetHold(this);
       onEnd();
     });
     if (!this.#tracksCalls) return call;
@@ -405,6 +406,7 @@ export class LeasedItem<Value> implements QueueItem<Value> {
       if (!(error instanceof SessionExpiredError || read.session.signal.aborted)) throw error;
     } finally {
       this.#isReleasing = false;
+      forgetHold(this);
       onEnd(skipMs);
     }
   }

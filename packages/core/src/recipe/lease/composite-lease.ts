@@ -1,4 +1,5 @@
 import { linkSignals } from "../../async/abort.ts";
+import { forgetHold } from "../../client/holds.ts";
 import { type Session } from "../../session/session.ts";
 import { FencedTransaction } from "./fenced-transaction.ts";
 import type { Lease, LeaseTransaction } from "./lease.ts";
@@ -57,6 +58,7 @@ export class CompositeLease implements Lease {
   async #release(): Promise<void> {
     this.#unlink();
     const results = await Promise.allSettled(this.#parts.toReversed().map((part) => part.release()));
+    forgetHold(this);
     const failed = results.find(({ status }) => status === "rejected");
     if (failed?.status === "rejected") throw failed.reason;
   }

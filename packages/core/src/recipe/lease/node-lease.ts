@@ -1,5 +1,6 @@
 import { onAbort } from "../../async/abort.ts";
 import { TimerQueue } from "../../async/timer-queue.ts";
+import { forgetHold } from "../../client/holds.ts";
 import type { Logger } from "../../diagnostics/logger.ts";
 import { type LeasedResource, type LeaseTrace, leaseChannel } from "../../diagnostics/tracing.ts";
 import { ClosedError, LeaseLostError, type LeaseLostReason, SessionExpiredError } from "../../errors/client-errors.ts";
@@ -324,6 +325,7 @@ export class NodeLease implements Lease {
     const isFirstEnd = this.#endedAt === Number.POSITIVE_INFINITY;
     if (isFirstEnd && leaseChannel.hasSubscribers) this.#publish(this.#loss.error === undefined ? "released" : "lost");
     this.#endedAt = Math.min(this.#endedAt, timers.performance.now());
+    forgetHold(this);
     this.#stopListening();
     this.#stopWaiting?.();
   }
