@@ -252,9 +252,14 @@ export class Relay {
       if (bytes === undefined) return;
       const sentAt = now();
       this.#unsentBytes -= bytes.length;
+      // The C client's xids overflow, and then count up through the negative numbers. The response to a reserved xid
+      // would pass for a control frame's. The counter belongs to the process, so the next connection continues after it.
+      const isPing = bytes.readInt32BE(prefixBytes + 4) === OpCode.ping;
+      if (!isPing && reservedXids.has(bytes.readInt32BE(prefixBytes))) {
+        throw new ProtocolError("the C client's xids have wrapped around to a reserved value");
+      }
       this.#tracker.sent(bytes.subarray(prefixBytes), sentAt);
-      // The C client's own pings have a negative xid.
-      if (bytes.readInt32BE(prefixBytes) > 0) this.#window.sent(1, bytes.length, sentAt);
+      if (!isPing) this.#window.sent(1, bytes.length, sentAt);
       this.#server.write(bytes);
       if (this.#onClosed !== undefined && !this.#tracker.hasUnsent) this.closeSession(this.#onClosed);
     }
@@ -274,6 +279,8 @@ export class Relay {
     if (lastZxid > this.#session.lastZxid) this.#session.lastZxid = lastZxid;
     if (arrival.kind === "closed") return this.#onClosed?.();
     if (arrival.kind === "response" || arrival.kind === "watch") this.#client?.write(withPrefix(frame));
+    // The C client drops a connection that has been silent for two thirds of `neverMs`.
+    if (arrival.kind === "pong") this.#client?.write(pong);
     this.#events.arrived(arrival);
     if (arrival.kind === "response") this.#responseReceived();
   }
@@ -315,8 +322,9 @@ export class Relay {
 }
 
 const controlKinds = { pong: "ping", rearmed: "setWatches" } as const;
+const reservedXids: ReadonlySet<number> = new Set(Object.values(Xid));
 const nudgeEveryMs = 5;
-/** The C client never uses this xid, because its xids count up from the current time. */
+/** The C client never uses this xid, because its xids count up from the current time, and restart there after -2. */
 const closeXid = 1;
 /** The offset of the timeout in a ConnectResponse, after the protocol version. */
 const timeoutOffset = 4;

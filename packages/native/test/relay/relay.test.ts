@@ -310,3 +310,34 @@ test("Relay.destroy() closes both sides without emitting an event", async () => 
   respond(5);
   expect(eventLog).toEqual(["destroyed"]);
 });
+
+test("the relay forwards a ping response, so that an idle C client keeps its connection", async () => {
+  await open();
+  relay.ping();
+  respond(Xid.ping);
+  await seenByClient();
+  expect(seen).toEqual([Xid.ping, Xid.notification]);
+});
+
+test.for(Object.values(Xid))("a request with the reserved xid %i breaks the relay and is not sent", async (xid) => {
+  await open();
+  expectCall();
+  send(xid);
+  await eventually(() => eventLog.length + types().length > 0);
+  expect([eventLog, types()]).toEqual([[expect.stringContaining("reserved")], []]);
+});
+
+test("the relay keeps the send window when the C client's xids overflow", async () => {
+  await open();
+  const xids = Array.from({ length: 1010 }, (_, index) => (2 ** 31 - 500 + index) | 0);
+  for (const xid of xids) {
+    expectCall();
+    send(xid);
+  }
+  await eventually(() => relay.queuedBytes > 0 || types().length === xids.length);
+  expect(types()).toHaveLength(1000);
+  for (const xid of xids.slice(0, 10)) respond(xid, -101);
+  await eventually(() => types().length === xids.length);
+  for (const xid of xids.slice(10)) respond(xid, -101);
+  expect(await seenByClient()).toEqual(xids);
+});
