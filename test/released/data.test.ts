@@ -288,3 +288,17 @@ describe("format 6", () => {
       .toEqual(["behind", "applied", "behind"]);
   });
 });
+
+// cf9c2cb4 wrote these znodes in the scenario of test/simulation/queue-postponed-jobs.test.ts.
+test("Queue delivers an item that was stranded with a-1- in its name", async () => {
+  await open(join(formats[6], "stranded-item"));
+  expect(await client.children("/q/items")).toEqual([expect.stringContaining("-a-1-")]);
+  const queue = new Queue<number>(client, "/q", { maxAttempts: 1 });
+  const item = await queue.take({ timeoutMs: 30_000 });
+  expect(item).toMatchObject({ value: 19, attempts: 1 });
+  await item.release({ delayMs: 1, countAttempt: false });
+  const again = await queue.take();
+  expect(again).toMatchObject({ value: item.value, jobId: item.jobId, attempts: 1 });
+  await again.ack();
+  expect(await queue.size()).toBe(0);
+});

@@ -300,6 +300,7 @@ export interface Problem {
     | "schedule-run-failed"
     | "queue-stalled"
     | "queue-failed-items"
+    | "queue-unknown-znodes"
     | "lock-blocked"
     | "shards-unowned"
     | "election-no-candidates"

@@ -112,7 +112,9 @@ function rerunStep(last: StoredRun, found: ScheduleState, context: StepContext, 
   const pausedAt = pausedSince(control);
   // A pause also stops a run that keeps killing its process, unless the run was triggered during that pause.
   const isDeferred = pausedAt !== undefined && (trigger === undefined || at.getTime() < pausedAt);
-  if (isDeferred && pendingTriggers(control).length === 0) return { kind: "wait", until: Number.POSITIVE_INFINITY };
+  // A triggered run has to follow the rerun, so each trigger allows one more attempt.
+  const hasNewTrigger = pendingTriggers(control).some((next) => next.at >= (last.startedAt?.getTime() ?? 0));
+  if (isDeferred && !hasNewTrigger) return { kind: "wait", until: Number.POSITIVE_INFINITY };
   return runStep({ at, trigger, reruns: reruns + 1 }, { ...found, fires: found.fires.map(markInterrupted) }, context);
 }
 

@@ -81,10 +81,10 @@ export function nextEntry(records: readonly HistoryRecord[], taken: readonly str
 }
 
 /** Uses ten digits, so that names sort like numbers. */
-function entryName(number: number): string {
+export function entryName(number: number): string {
   return String(number).padStart(10, "0");
 }
 
-function entryNumber(name: string): number {
+export function entryNumber(name: string): number {
   return /^\d{10}$/.test(name) ? Number(name) : -1;
 }

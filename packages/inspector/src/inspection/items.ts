@@ -5,6 +5,7 @@ import type { Item, ItemKind } from "../view.ts";
 import { configLayout } from "./layouts/config.ts";
 import { layouts } from "./layouts/index.ts";
 import type { Layout, LayoutResult, ZnodeTree } from "./layouts/layout.ts";
+import { queueLayout } from "./layouts/queue.ts";
 
 /** A path at which a layout has, had or may have an item. */
 interface Site {
@@ -75,9 +76,12 @@ export class Items {
   onChange(change: CacheChange): void {
     this.found(change.node);
     if (change.type === "updated") this.found(change.before);
+    const path = parentPath(change.path);
+    // A znode with an unknown name does not identify a queue, but is a problem of a known one.
+    const queue = path.endsWith("/items") ? this.at("queue", parentPath(path)) : undefined;
+    if (queue !== undefined) this.#markChanged({ layout: queueLayout, path: queue.path });
     if (change.type !== "added") return;
     // A directory that was recognized while it was empty may turn out to be something else.
-    const path = parentPath(change.path);
     for (const layout of layouts) if (this.#items.has(keyOf(layout.kind, path))) this.#markChanged({ layout, path });
   }
 

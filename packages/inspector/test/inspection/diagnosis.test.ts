@@ -532,3 +532,14 @@ describe("the problems of an inspection", () => {
     await expect(opening).rejects.toThrow(/stalledAfterMs must be/);
   });
 });
+
+test("the page reports an unknown znode among a queue's items from its creation until its deletion", async () => {
+  await new Queue(app, "/jobs").put(1, { delayMs: 60 * minute });
+  const reader = new Reader(await Inspection.open(client, { signal: stop.signal }));
+  const latest = () => reader.updates.findLast(({ problems }) => problems !== undefined)?.problems;
+  await eventually(() => reader.updates.length > 0);
+  await app.create("/jobs/items/order-17");
+  await eventually(() => expect(latest()).toMatchObject([{ code: "queue-unknown-znodes", path: "/jobs", count: 1 }]));
+  await app.delete("/jobs/items/order-17");
+  await eventually(() => expect(latest()).toEqual([]));
+});

@@ -125,3 +125,20 @@ test("check reports a deleted configuration that a watcher without a default rej
   );
   expect((await call(["check", "/app/.history"], server)).stdout).toContain("checked 0 recipes");
 });
+
+test.for([
+  ["next to an item", "order-17", true],
+  ["alone", "q0-tNaN-g0-000000000000000000-0000000000", false],
+] as const)("check reports a znode that no consumer takes, if it is %s", async ([, name, hasItem]) => {
+  await using server = await EmbeddedServer.start();
+  await using client = await connect(server.connectString);
+  if (hasItem) await new Queue(client, "/jobs").put(1, { delayMs: 3_600_000 });
+  await client.create(`/jobs/items/${name}`, "2", { parents: true });
+  const { status, stdout } = await call(["check", "--json"], server);
+  const message = `1 znode that no consumer takes, such as items/${name}`;
+  expect([status, JSON.parse(stdout)]).toMatchObject([
+    1,
+    { problems: [{ code: "queue-unknown-znodes", path: "/jobs", message }] },
+  ]);
+  expect((await call(["check", "--ignore", "queue-unknown-znodes"], server)).status).toBe(0);
+});

@@ -13,7 +13,9 @@ import {
   logFailedCleanup,
   NodeLease,
   type OptionNames,
+  pause,
   requireCapability,
+  settledSignal,
   validatePath,
 } from "@quorate/core/internal";
 import { type CallOptions, type ErrorContext, withDeadline } from "@quorate/core/recipe";
@@ -184,8 +186,8 @@ export class DoubleBarrier {
         cleanupTimeoutMs(this.#barrier.client),
       );
     } finally {
-      // The signal had already aborted, or an option is invalid.
-      if (!hasStarted) void this.#leaveAndLog(entered);
+      // The signal had already aborted, or an option is invalid. The caller may close the client next.
+      if (!hasStarted) await pause(cleanupTimeoutMs(this.#barrier.client)(), settledSignal(this.#leaveAndLog(entered)));
     }
   }
 

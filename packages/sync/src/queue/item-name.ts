@@ -25,8 +25,9 @@ export interface ItemName {
   readonly sequence: number;
 }
 
+/** Earlier releases could write `a-1-`, which stands for no attempts. */
 const pattern =
-  /^q(-?\d{1,5})-(?:t(\d{1,16})-)?(?:a(\d{1,10})-)?(?:g([\da-z]{1,10})-([\da-z]{18,20})-)?(-\d{9,10}|\d{10})$/;
+  /^q(-?\d{1,5})-(?:t(\d{1,16})-)?(?:a(\d{1,10})-|a-1-)?(?:g([\da-z]{1,10})-([\da-z]{18,20})-)?(-\d{9,10}|\d{10})$/;
 
 /**
  * Parses the name or path of an item's znode. Returns undefined if it is not an item's.
@@ -106,7 +107,7 @@ export class ItemNamer {
   prefix({ priority, dueMs, attempts = 0, token = this.#token() }: NewItem, directory: Stat | undefined): string {
     const generation = Math.max(0, Number(directory?.ctime ?? 0)).toString(36);
     const due = dueMs === undefined ? "" : `t${dueMs}-`;
-    return `q${priority}-${due}${attempts === 0 ? "" : `a${attempts}-`}g${generation}-${token}-`;
+    return `q${priority}-${due}${attempts > 0 ? `a${attempts}-` : ""}g${generation}-${token}-`;
   }
 
   /** A new token for an item with a record. */

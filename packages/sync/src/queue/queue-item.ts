@@ -81,7 +81,7 @@ export interface QueueItem<Value> extends Lease {
   /** The `key` with which the item was put, if any. */
   readonly key?: string | undefined;
   readonly priority: number;
-  /** The number of deliveries, including this one. */
+  /** The number of counted deliveries, including this one. It can repeat: only `fencingToken` identifies a delivery. */
   readonly attempts: number;
   /**
    * Removes the item from the queue. Retries transient errors until the session ends.
@@ -183,7 +183,8 @@ export class LeasedItem<Value> implements QueueItem<Value> {
     this.jobId = jobIdOf(read.item, read.znode.stat);
     this.key = read.key;
     this.priority = read.item.priority;
-    this.attempts = claim.attempts;
+    // A claim that was given up after its refund can leave more refunds than claims.
+    this.attempts = Math.max(claim.attempts, read.item.attempts + 1);
     this.#options = options;
     // A spread would be several times slower.
     const { path, czxid, fencingToken, checks, deadline } = claim.lease;

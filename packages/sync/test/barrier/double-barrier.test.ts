@@ -417,3 +417,14 @@ test("leave() leaves the barrier if its signal has already aborted", async ({ zo
   await stay.release();
   await eventually(async () => (await client.children(member.path)).length === 0);
 });
+
+test("leave() with an aborted signal is a normal departure, even if the client closes next", async ({ zookeeper }) => {
+  await using client = await zookeeper.connect();
+  await using other = await zookeeper.connect();
+  const [a, b] = [memberOf(client, "a"), memberOf(other, "b")];
+  await Promise.all([a.enter(), b.enter()]);
+  await expect(a.leave({ signal: AbortSignal.abort() }).finally(() => client.close())).rejects.toMatchObject({
+    code: "ABORTED",
+  });
+  expect(await b.leave()).toEqual(all(2));
+});

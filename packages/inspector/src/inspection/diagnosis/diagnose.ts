@@ -3,7 +3,7 @@ import type { Item, Problem, ServerItem } from "../../view.ts";
 import type { Condition, DiagnosisContext } from "./condition.ts";
 import { rejectedConfig } from "./config.ts";
 import { lockConditions } from "./lock.ts";
-import { failedItems, stalledQueue } from "./queue.ts";
+import { failedItems, stalledQueue, unknownZnodes } from "./queue.ts";
 import { failedRun, lateSchedule } from "./schedule.ts";
 import { unownedShards } from "./shards.ts";
 
@@ -19,7 +19,9 @@ export function conditionsOf(item: Item, context: DiagnosisContext): readonly Co
     conditions.length > 0 && isReadable() ? conditions : [];
   if (item.kind === "lock") return lockConditions(item, context);
   if (item.kind === "config") return rejectedConfig(item);
-  if (item.kind === "queue") return [...ifReadable(stalledQueue(item, context)), ...failedItems(item)];
+  if (item.kind === "queue") {
+    return [...ifReadable(stalledQueue(item, context)), ...failedItems(item), ...unknownZnodes(item, context)];
+  }
   if (item.kind === "schedule") return [...ifReadable(lateSchedule(item, context)), ...failedRun(item)];
   if (item.kind === "shards") return ifReadable(unownedShards(item, context));
   // Changes whenever a candidate or an instance comes or goes.

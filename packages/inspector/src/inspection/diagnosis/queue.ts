@@ -18,6 +18,16 @@ export function failedItems({ failedCount }: QueueItem): Condition[] {
   ];
 }
 
+/** Consumers ignore a znode whose name they cannot parse, so a job in it would never run. */
+export function unknownZnodes({ path }: QueueItem, { tree }: DiagnosisContext): Condition[] {
+  const names = tree.children(joinPath(path, "items")).filter((name) => parseItemName(name) === undefined);
+  const count = names.length;
+  if (count === 0) return [];
+  const message = `${counted(count, "znode")} that no consumer takes, such as items/${names[0]?.slice(0, 100)}`;
+  const advice = "Add each job again with 'quorate queue put', then delete its znode.";
+  return [{ code: "queue-unknown-znodes", count, summary: `${count} undeliverable`, message, advice }];
+}
+
 /**
  * A queue is stalled if items wait and no job has ended lately, as in the alert `QuorateQueueStalled`. The first claim
  * after the last progress gets the full threshold, because its consumer may have just started.

@@ -18,7 +18,8 @@ export const queueLayout: Layout<QueueItem> = {
     if (/^(put|take)-[\da-f-]{36}$/.test(name)) {
       return nodeName(directory) === "capacity" ? [directory, parentPath(directory)] : [directory];
     }
-    const isPart = parseItemName(name) !== undefined || /-put-\d{10}$/.test(name);
+    // Also matches an item with a malformed name, which may be the last znode of its queue.
+    const isPart = /^q-?\d+-.*\d{9}$|-put-\d{10}$/.test(name);
     if (isPart && directories.includes(nodeName(directory))) return [parentPath(directory)];
     if (isRecord(path)) return [parentPath(directory)];
     const home = foreignQueuePathOf(path);

@@ -14,6 +14,7 @@ const titles: Readonly<Record<Problem["code"], string>> = {
   "schedule-no-processes": "Schedules without a process",
   "schedule-overdue": "Late schedules",
   "schedule-run-failed": "Schedules whose last run failed",
+  "queue-unknown-znodes": "Queues with znodes that no consumer takes",
   "queue-failed-items": "Queues with dead letters",
 };
 

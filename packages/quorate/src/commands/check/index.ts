@@ -22,6 +22,7 @@ const codes: Readonly<Record<Problem["code"], true>> = {
   "schedule-run-failed": true,
   "queue-stalled": true,
   "queue-failed-items": true,
+  "queue-unknown-znodes": true,
   "lock-blocked": true,
   "shards-unowned": true,
   "election-no-candidates": true,
