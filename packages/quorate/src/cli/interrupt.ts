@@ -1,3 +1,4 @@
+import { fstatSync, writeFileSync } from "node:fs";
 import { constants } from "node:os";
 import { enclosingShell } from "./enclosing-shell.ts";
 import { ExitStatus, statusOfSignal } from "./exit-status.ts";
@@ -134,6 +135,7 @@ export const stdoutClosed: AbortSignal = stdoutController.signal;
  * reported.
  */
 export function handleOutputErrors(): void {
+  if (fstatSync(1).isFile()) process.stdout._write = writeFully;
   process.stdout.on("error", ({ code, message }: NodeJS.ErrnoException) => {
     if (stdoutClosed.aborted) return;
     const isPipe = code === "EPIPE";
@@ -143,4 +145,14 @@ export function handleOutputErrors(): void {
   });
   // An error on stderr cannot be reported anywhere.
   process.stderr.on("error", () => {});
+}
+
+/** Node.js ignores a partial write to a redirected stdout, so a disk that fills up would silently cut the output. */
+function writeFully(chunk: Buffer, _encoding: string, done: (error?: Error) => void): void {
+  try {
+    writeFileSync(1, chunk);
+  } catch (error) {
+    return done(error as Error);
+  }
+  done();
 }

@@ -1,8 +1,8 @@
-import { writeFile } from "node:fs/promises";
 import type { Command } from "commander";
 import { serverCommand, setConnectedAction } from "../cli/command.ts";
 import { type ExportedNode, type ExportedTree, exportFormat } from "../cli/export-format.ts";
 import { toJson } from "../cli/output.ts";
+import { replaceFile } from "../cli/replace-file.ts";
 import { jsonData } from "../cli/safe-text.ts";
 import { kindOf } from "../cli/stat.ts";
 
@@ -56,7 +56,7 @@ export function exportTree(): Command {
     const text = toJson({ format: exportFormat, root, nodes } satisfies ExportedTree, 2);
     if (options.output === undefined) out.line(text);
     else {
-      await writeFile(options.output, `${text}\n`, { mode: 0o600 });
+      await replaceFile(options.output, `${text}\n`, 0o600);
       out.note(`${nodes.length} znodes written to ${options.output}`);
     }
   });

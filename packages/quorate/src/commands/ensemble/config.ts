@@ -5,6 +5,7 @@ import { plainCommand, setAction } from "../../cli/command.ts";
 import { UsageError } from "../../cli/exit-status.ts";
 import { loadTesting } from "../../cli/load-testing.ts";
 import { parseCount, parsePort } from "../../cli/option-values.ts";
+import { replaceFile } from "../../cli/replace-file.ts";
 import type { Run } from "../../cli/run.ts";
 import {
   checkDistinct,
@@ -90,7 +91,6 @@ function planOf(options: Options): ProductionPlan {
 
 /** @throws UsageError if a file exists and `--force` is not set */
 async function writeMachines(machines: readonly MachineFiles[], { out, force }: Options): Promise<string[]> {
-  const flag = force === true ? "w" : "wx";
   const written: string[] = [];
   for (const { id, host, zooCfg, myid } of machines) {
     const directory = join(out, `${id}-${host.replace(/[^\w.-]/g, "_")}`);
@@ -100,7 +100,8 @@ async function writeMachines(machines: readonly MachineFiles[], { out, force }: 
       ["myid", myid],
     ] as const) {
       const file = join(directory, name);
-      await writeFile(file, content, { flag }).catch((cause: NodeJS.ErrnoException) => {
+      const writing = force === true ? replaceFile(file, content) : writeFile(file, content, { flag: "wx" });
+      await writing.catch((cause: NodeJS.ErrnoException) => {
         throw cause.code === "EEXIST"
           ? new UsageError(`${file} already exists; use --force to overwrite it`, { cause })
           : cause;

@@ -5,6 +5,7 @@ import { type Command, Option } from "commander";
 import { addLeaseOptions, type LeaseOptions, runUnderLease } from "../../cli/child.ts";
 import { awaitWrite, serverCommand, setConnectedAction } from "../../cli/command.ts";
 import { CommandError, codeOf, ExitStatus } from "../../cli/exit-status.ts";
+import { stdoutClosed } from "../../cli/interrupt.ts";
 import { parseDuration, parsePositive } from "../../cli/option-values.ts";
 import { checkRecipePath } from "../../cli/recipe-path.ts";
 import type { Run } from "../../cli/run.ts";
@@ -41,6 +42,8 @@ export function takeItem(): Command {
     // If the output was not delivered, the item returns to the queue.
     if (await out.isDelivered())
       await awaitWrite(item.ack(), "whether the item was acknowledged; it may be delivered again");
+    // Otherwise a script that retries on a full disk would dead-letter one item after another.
+    else if (stdoutClosed.reason === ExitStatus.failed) await item.release({ countAttempt: false });
   });
 }
 
