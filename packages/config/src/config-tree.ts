@@ -73,6 +73,9 @@ type Version<Value> = Published<Value, TreeOrigin>;
  * across all layers. A state that cannot be decoded or fails validation never reaches the application: the last valid
  * value is kept as a whole, and `invalid` describes the problem.
  *
+ * With one-shot watches (the native driver, or ZooKeeper before 3.6), part of a transaction can appear under steady
+ * writes, on a slow link, or below a znode with more than 100 children.
+ *
  * @example
  * ```ts
  * await using tree = await ConfigTree.open(client, ["/config/global", "/config/api"]);

@@ -192,10 +192,20 @@ export class CacheFeed {
   /** Resolves when nothing is pending, or when the feed has ended. */
   async settled(): Promise<void> {
     do {
-      if (this.isPending) await new Promise<void>((resolve) => this.#awaitingIdle.push(resolve));
+      if (this.isPending) await this.nextIdle();
       // Yield once, so that events that arrived together with the last response are handled.
       await nextImmediate();
     } while (this.isPending);
+  }
+
+  /** Whether one-shot watches have yet to find out which descendants changed. */
+  get isWatchReading(): boolean {
+    return this.#phase !== "closed" && this.#scope.maxDepth > 0 && this.#watch.isReading;
+  }
+
+  /** Resolves at the next change of status that leaves nothing pending. */
+  nextIdle(): Promise<void> {
+    return new Promise((resolve) => this.#awaitingIdle.push(resolve));
   }
 
   async close(): Promise<void> {

@@ -33,6 +33,8 @@ export interface SourceContext {
   ): OneShot<Kind>;
   /** Called when one of the source's reads begins or ceases to be retried after a transient error. */
   retrying(isRetrying: boolean): void;
+  /** Called when one of the source's watches needs a read, and when it has reported the result or has stopped. */
+  reading(watch: object, isReading: boolean): void;
   /** Called when a read is denied. If it returns true, the read is retried, and the other watches keep working. */
   awaitsPermission?(error: NoAuthError): boolean;
 }
@@ -144,6 +146,8 @@ class TreeSource implements Source {
       node: new WatchLoop(this.#context, "exists", path, {
         read: (reply) => this.#nodeRead(entry, reply?.stat),
         failed: (error) => this.#events.failed(error),
+        // If the znode is recreated, the parent's child list reports it.
+        gone: path === this.#root ? undefined : () => this.#remove(path),
       }),
       list: new WatchLoop(this.#context, "children", path, {
         read: (reply) => this.#listRead(entry, reply?.children),
@@ -236,6 +240,8 @@ export interface WatchLoopEvents<Kind extends OneShotKind> {
    */
   read(reply: OneShotReplies[Kind] | undefined, event: WatchEvent | undefined): void;
   failed(error: Error): void;
+  /** Called instead of watching a deleted znode again, if that watch could never be removed. It must stop the loop. */
+  readonly gone?: (() => void) | undefined;
 }
 
 /** Child lists up to this length are reread as soon as they change. */
@@ -277,6 +283,7 @@ class WatchLoop<Kind extends OneShotKind> {
   start(): void {
     if (this.#isRunning) return;
     this.#isRunning = true;
+    this.#context.reading(this, true);
     this.#read(undefined);
   }
 
@@ -287,12 +294,15 @@ class WatchLoop<Kind extends OneShotKind> {
     this.#shot?.cancel();
     this.#shot = undefined;
     this.#stopRetrying();
+    this.#context.reading(this, false);
   }
 
   #read(event: WatchEvent | undefined): void {
     if (!this.#isRunning) return;
     const run = this.#run;
+    let hasFired = false;
     this.#shot = this.#context.once(this.#context.link, { kind: this.#kind, path: this.#path }, (next) => {
+      hasFired = true;
       if (run === this.#run) this.#readThrottled(next);
     });
     this.#shot.reply.then(
@@ -300,6 +310,7 @@ class WatchLoop<Kind extends OneShotKind> {
         const names = reply !== undefined && "children" in reply ? reply.children.length : 0;
         if (names > shortList) this.#nextReadAt = timers.performance.now() + Math.min(names, maxThrottleMs);
         if (run === this.#run) this.#report(reply, event);
+        if (run === this.#run && !hasFired) this.#context.reading(this, false);
       },
       (error: Error) => {
         if (run === this.#run) this.#failed(error, event);
@@ -309,8 +320,24 @@ class WatchLoop<Kind extends OneShotKind> {
 
   #readThrottled(event: WatchEvent): void {
     const delayMs = this.#nextReadAt - timers.performance.now();
-    if (delayMs <= 0) this.#read(event);
+    // Two busy lists would take turns at being throttled, and a view that waited for them would never settle.
+    this.#context.reading(this, delayMs <= 0);
+    if (delayMs <= 0) this.#readUnlessGone(event);
     else this.#timer = timers.setTimeout(() => this.#read(event), delayMs);
+  }
+
+  #readUnlessGone(event: WatchEvent): void {
+    const { link } = this.#context;
+    const { gone } = this.#readings;
+    const isFinal = event.type === "deleted" && link.connected && !link.capabilities.has("remove-watches");
+    if (gone === undefined || !isFinal) return this.#read(event);
+    const run = this.#run;
+    const settle = (result: unknown): void => {
+      if (run !== this.#run) return;
+      if (result instanceof NoNodeError) gone();
+      else this.#read(event);
+    };
+    link.request({ op: "exists", path: this.#path, watch: false }).then(settle, settle);
   }
 
   #report(reply: OneShotReplies[Kind] | undefined, event: WatchEvent | undefined): void {
@@ -322,13 +349,15 @@ class WatchLoop<Kind extends OneShotKind> {
     const { link } = this.#context;
     if (error instanceof NoNodeError) {
       this.#isRunning = false;
-      return this.#report(undefined, event);
+      this.#report(undefined, event);
+      return this.#context.reading(this, this.#isRunning);
     }
     // This source ends with the session.
     if (link.signal.aborted) return;
     const isAwaited = error instanceof NoAuthError && this.#context.awaitsPermission?.(error) === true;
     if (isPermanentError(error) && !isAwaited) {
       this.#readings.failed(error);
+      this.#context.reading(this, false);
       return this.#stopRetrying();
     }
     if (link.connected) return this.#retryLater(event);

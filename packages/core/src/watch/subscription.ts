@@ -43,6 +43,8 @@ export class Subscription implements Watch {
   /** Whether the server rejected an attempt to arm the watch, and may have applied this client's later writes. */
   #isDelayed = false;
   #isRetrying = false;
+  /** Whether one-shot watches have fired, and have yet to find out what changed. */
+  isReading = false;
   #resyncTaken = false;
   #resyncUnread = false;
   #settleReady: { resolve(): void; reject(error: Error): void } | undefined;

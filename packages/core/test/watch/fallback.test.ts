@@ -318,3 +318,26 @@ describe("moving between servers with and without persistent watches", () => {
     await watch.close();
   });
 });
+
+describe("a recursive watch() that cannot remove its one-shot watches", () => {
+  const recreated = { "/r": root, "/r/a": stat({ czxid: 9, mzxid: 9 }) };
+
+  beforeEach(async () => {
+    link.capabilities = new Set();
+    await open("recursive", { "/r": root, "/r/a": a });
+    await dispatch("deleted", "/r/a");
+    await dispatch("childrenChanged", "/r");
+  });
+
+  it("sets no watch on a deleted child", async () => {
+    await respondToAll({ "/r": root });
+    expect(link.takeLog()).not.toContain("exists /r/a watch");
+    expect(seen).toEqual(["deleted /r/a -1"]);
+  });
+
+  it.for([0, 1, 2])("reports a child that is recreated after %i of the responses in one packet", async (count) => {
+    await Promise.all([0, 1, 2].map((index) => respond(index < count ? { "/r": root } : recreated)));
+    await respondToAll(recreated);
+    expect(seen).toEqual(["deleted /r/a -1", "created /r/a 9"]);
+  });
+});

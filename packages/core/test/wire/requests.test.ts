@@ -1,8 +1,8 @@
 import { ErrorCode, type Operation, ProtocolError } from "@quorate/protocol";
-import { beforeEach, describe, expect, it } from "vitest";
+import { beforeEach, describe, expect, it, vi } from "vitest";
 import { ConnectionLossError, TooLargeError, UnsupportedError } from "../../src/errors/client-errors.ts";
 import { BadVersionError, NoNodeError, ServerError } from "../../src/errors/server-errors.ts";
-import { nextXid } from "../../src/wire/pending-requests.ts";
+import * as pendingRequests from "../../src/wire/pending-requests.ts";
 import { MemoryNetwork } from "./support/memory-network.ts";
 import { openConnected, rejection, until } from "./support/open-session.ts";
 import { frameBytes, header, noStat, ScriptedServer } from "./support/scripted-server.ts";
@@ -66,6 +66,26 @@ describe("request() of the wire driver", () => {
     await Promise.all(requests.map((request) => request.catch((error: ServerError) => codes.push(error.code))));
     expect([codes, events.all("disconnected")]).toEqual([["NO_NODE", "NO_AUTH"], []]);
     server.onRequest = () => false;
+    await session.close();
+  });
+
+  it("keeps the send window and matches each response when the xids wrap", async () => {
+    const { session, events } = await openConnected(network);
+    using nextXid = vi.spyOn(pendingRequests, "nextXid");
+    nextXid.mockReturnValueOnce(2 ** 31 - 500);
+    const held: number[] = [];
+    server.onRequest = ({ xid, operation }) => operation?.op === "getData" && held.push(xid) > 0;
+    const paths = Array.from({ length: 1010 }, (_, index) => `/${index}`);
+    const replies = Promise.all(paths.map((path) => session.request(get(path))));
+    await until(() => held.length > 500);
+    expect(held.length).toBeLessThanOrEqual(1000);
+    expect(held.slice(499, 501)).toEqual([2 ** 31 - 1, 1]);
+    server.onRequest = () => false;
+    for (const [index, xid] of held.entries()) {
+      server.connection.reply(xid, "getData", { data: Buffer.from(`/${index}`), stat: noStat });
+    }
+    expect((await replies).map(({ data }) => Buffer.from(data ?? []).toString())).toEqual(paths);
+    expect(events.all("disconnected")).toEqual([]);
     await session.close();
   });
 
@@ -398,8 +418,8 @@ describe("request() of the wire driver", () => {
 
 describe("nextXid", () => {
   it("wraps around to 1, skipping 0 and negative numbers", () => {
-    expect(nextXid(0)).toBe(1);
-    expect(nextXid(0x7fff_fffe)).toBe(0x7fff_ffff);
-    expect(nextXid(0x7fff_ffff)).toBe(1);
+    expect(pendingRequests.nextXid(0)).toBe(1);
+    expect(pendingRequests.nextXid(0x7fff_fffe)).toBe(0x7fff_ffff);
+    expect(pendingRequests.nextXid(0x7fff_ffff)).toBe(1);
   });
 });

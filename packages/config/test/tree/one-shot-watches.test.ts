@@ -1,0 +1,69 @@
+import { type Transport, wireDriver } from "@quorate/core";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { ownServer } from "../../../../test/support/own-server.ts";
+import { ConfigTree } from "../../src/index.ts";
+
+/** Delivers each frame after 20 ms, in a packet of its own. */
+function distant(transport: Transport): Transport {
+  let dueAt = 0;
+  return {
+    resolve: (host) => transport.resolve(host),
+    connect: (target, events) =>
+      transport.connect(target, {
+        ...events,
+        data(chunk) {
+          for (let rest = Buffer.from(chunk); rest.length > 0; ) {
+            const frame = rest.subarray(0, 4 + rest.readInt32BE(0));
+            rest = rest.subarray(frame.length);
+            dueAt = Math.max(dueAt + 1, performance.now() + 20);
+            setTimeout(() => events.data(frame), dueAt - performance.now());
+          }
+        },
+      }),
+  };
+}
+
+async function advancing<Result>(promise: Promise<Result>): Promise<Result> {
+  const settled = vi.fn();
+  promise.then(settled, settled);
+  while (settled.mock.calls.length === 0) await vi.advanceTimersByTimeAsync(10);
+  return await promise;
+}
+
+async function openTree(roots: string[]) {
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "performance"] });
+  onTestFinished(() => void vi.useRealTimers());
+  const { server, open } = await ownServer({ version: "3.5.10" });
+  const writer = await advancing(open());
+  const reader = await advancing(open({ driver: wireDriver({ transport: distant(server.transport) }) }));
+  onTestFinished(async () => void (await advancing(Promise.all([writer.close(), reader.close()]))));
+  for (const path of ["/a/active", ...roots.map((root) => `${root}/keys/k0`)]) {
+    await advancing(writer.create(path, "0", { parents: true }));
+  }
+  return { writer, tree: await advancing(ConfigTree.open(reader, roots)) };
+}
+
+test.for(["/a", "/b"])("ConfigTree with one-shot watches publishes a transaction on /a and %s once", async (root) => {
+  const { writer, tree } = await openTree(["/a", "/b"]);
+  const values: unknown[] = [];
+  tree.on("change", ({ value }) => values.push(value));
+  const transaction = writer.transaction().set("/a/active", "1").create(`${root}/db`).create(`${root}/db/main`);
+  await advancing(transaction.create(`${root}/db/main/port`, "1").commit());
+  await vi.advanceTimersByTimeAsync(1000);
+  expect(values).toEqual([{ active: 1, keys: { k0: 0 }, db: { main: { port: 1 } } }]);
+});
+
+test.for([1, 2, 3])("ConfigTree with one-shot watches publishes during steady writes to %i roots", async (count) => {
+  const roots = ["/a", "/b", "/c"].slice(0, count);
+  const { writer, tree } = await openTree(roots);
+  const writes: Promise<unknown>[] = [];
+  for (let index = 0; index < 50; index++) {
+    const [prefix, key] = [`${roots[index % count]}/keys/k`, Math.floor(index / count)];
+    const transaction = writer.transaction().delete(prefix + key);
+    writes.push(transaction.create(prefix + (key + 1), "1").commit());
+    if (index === 10) writes.push(writer.set("/a/active", "1"));
+    await vi.advanceTimersByTimeAsync(60);
+  }
+  await Promise.all(writes);
+  expect(tree.value).toMatchObject({ active: 1 });
+});
