@@ -15,7 +15,7 @@ function distant(transport: Transport): Transport {
           for (let rest = Buffer.from(chunk); rest.length > 0; ) {
             const frame = rest.subarray(0, 4 + rest.readInt32BE(0));
             rest = rest.subarray(frame.length);
-            dueAt = Math.max(dueAt + 1, performance.now() + 20);
+            dueAt = Math.max(dueAt + 3, performance.now() + 20);
             setTimeout(() => events.data(frame), dueAt - performance.now());
           }
         },
@@ -23,10 +23,18 @@ function distant(transport: Transport): Transport {
   };
 }
 
+/** Immediates stay real, so each millisecond gets a turn of the event loop. */
+async function advance(ms: number): Promise<void> {
+  for (let elapsed = 0; elapsed < ms; elapsed++) {
+    vi.advanceTimersByTime(1);
+    await new Promise((resolve) => setImmediate(resolve));
+  }
+}
+
 async function advancing<Result>(promise: Promise<Result>): Promise<Result> {
   const settled = vi.fn();
   promise.then(settled, settled);
-  while (settled.mock.calls.length === 0) await vi.advanceTimersByTimeAsync(10);
+  while (settled.mock.calls.length === 0) await advance(10);
   return await promise;
 }
 
@@ -49,7 +57,7 @@ test.for(["/a", "/b"])("ConfigTree with one-shot watches publishes a transaction
   tree.on("change", ({ value }) => values.push(value));
   const transaction = writer.transaction().set("/a/active", "1").create(`${root}/db`).create(`${root}/db/main`);
   await advancing(transaction.create(`${root}/db/main/port`, "1").commit());
-  await vi.advanceTimersByTimeAsync(1000);
+  await advance(400);
   expect(values).toEqual([{ active: 1, keys: { k0: 0 }, db: { main: { port: 1 } } }]);
 });
 
@@ -62,7 +70,7 @@ test.for([1, 2, 3])("ConfigTree with one-shot watches publishes during steady wr
     const transaction = writer.transaction().delete(prefix + key);
     writes.push(transaction.create(prefix + (key + 1), "1").commit());
     if (index === 10) writes.push(writer.set("/a/active", "1"));
-    await vi.advanceTimersByTimeAsync(60);
+    await advance(70);
   }
   await Promise.all(writes);
   expect(tree.value).toMatchObject({ active: 1 });
