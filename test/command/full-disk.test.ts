@@ -54,6 +54,7 @@ test("queue take keeps the item and its attempts after a partial write to stdout
 
 test.each([
   ["a regular file", "", "out", "out"],
+  ["a file of a group", "chmod 640 out", "out", "out"],
   ["a new file", "", "new", "out"],
   ["a symbolic link", "ln -s out link", "link", "link\nout"],
   ["a dangling link", "ln -s new link", "link", "link\nout"],
@@ -78,8 +79,13 @@ test.each([
 
 test.each(["quorate", "unprivileged"])("export -o keeps the file's owner and mode (%s)", async (command) => {
   const owner = isRoot ? 1234 : process.getuid?.();
-  const script = `chown ${owner} out; chmod 662 out; ${command} export /app -o out; stat -c '%u %a' out; ls -A`;
-  expect((await sh(script)).stdout).toBe(`${owner} 662\nout\n`);
+  const script = `chown ${owner} out; chmod 666 out; ${command} export /app -o out; stat -c '%u %a' out; ls -A`;
+  expect((await sh(script)).stdout).toBe(`${owner} 666\nout\n`);
+});
+
+test("export -o keeps the inode, and so the ACL, of a file whose group bits may be an ACL's mask", async () => {
+  const script = "chmod 660 out; exec 3< out; quorate export /app -o out; test out -ef /dev/fd/3; grep -c filler out";
+  expect(await sh(script)).toMatchObject({ status: 0, stdout: "1\n" });
 });
 
 test("export -o does not replace a read-only file", async () => {

@@ -297,11 +297,11 @@ class WatchLoop<Kind extends OneShotKind> {
     this.#context.reading(this, false);
   }
 
-  #read(event: WatchEvent | undefined): void {
+  #read(event: WatchEvent | undefined, kind = this.#kind, failed = (error: Error) => this.#failed(error, event)): void {
     if (!this.#isRunning) return;
     const run = this.#run;
     let hasFired = false;
-    this.#shot = this.#context.once(this.#context.link, { kind: this.#kind, path: this.#path }, (next) => {
+    this.#shot = this.#context.once(this.#context.link, { kind, path: this.#path }, (next) => {
       hasFired = true;
       if (run === this.#run) this.#readThrottled(next);
     });
@@ -313,7 +313,7 @@ class WatchLoop<Kind extends OneShotKind> {
         if (run === this.#run && !hasFired) this.#context.reading(this, false);
       },
       (error: Error) => {
-        if (run === this.#run) this.#failed(error, event);
+        if (run === this.#run) failed(error);
       },
     );
   }
@@ -329,15 +329,17 @@ class WatchLoop<Kind extends OneShotKind> {
   #readUnlessGone(event: WatchEvent): void {
     const { link } = this.#context;
     const { gone } = this.#readings;
-    const isFinal = event.type === "deleted" && link.connected && !link.capabilities.has("remove-watches");
-    if (gone === undefined || !isFinal) return this.#read(event);
+    if (gone === undefined || !link.connected || link.capabilities.has("remove-watches")) return this.#read(event);
     const run = this.#run;
     const settle = (result: unknown): void => {
       if (run !== this.#run) return;
       if (result instanceof NoNodeError) gone();
       else this.#read(event);
     };
-    link.request({ op: "exists", path: this.#path, watch: false }).then(settle, settle);
+    const check = (): void => void link.request({ op: "exists", path: this.#path, watch: false }).then(settle, settle);
+    if (event.type === "deleted") check();
+    // An instance is often deleted just after it was disabled. `getData` has the stat too, but sets no watch then.
+    else this.#read(event, "data" as Kind, check);
   }
 
   #report(reply: OneShotReplies[Kind] | undefined, event: WatchEvent | undefined): void {

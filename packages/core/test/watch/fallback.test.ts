@@ -341,3 +341,12 @@ describe("a recursive watch() that cannot remove its one-shot watches", () => {
     expect(seen).toEqual(["deleted /r/a -1", "created /r/a 9"]);
   });
 });
+
+it("a recursive watch() that cannot remove its watches sets none on a child that is changed and then deleted", async () => {
+  link.capabilities = new Set();
+  await open("recursive", { "/r": root, "/r/a": a });
+  await dispatch("dataChanged", "/r/a");
+  await respondToAll({ "/r": root });
+  expect(link.takeLog()).not.toContain("exists /r/a watch");
+  expect(seen).toEqual(["deleted /r/a -1"]);
+});

@@ -15,7 +15,7 @@ export async function replaceFile(file: string, text: string, mode = 0o666): Pro
   // join() would remove "..", which is wrong after a link to a directory.
   if (link !== undefined) return await replaceFile(isAbsolute(link) ? link : `${dirname(file)}/${link}`, text, mode);
   try {
-    if (old === undefined || old.nlink === 1) return await writeAndRename(file, text, mode, old);
+    if (await writeAndRename(file, text, mode, old)) return;
   } catch (error) {
     const { code, syscall = "" } = error as NodeJS.ErrnoException;
     // Other errors may prevent only the rename: a read-only directory, another user's file, or a bind mount.
@@ -24,17 +24,21 @@ export async function replaceFile(file: string, text: string, mode = 0o666): Pro
   await (old === undefined ? writeFile(file, text, { mode }) : overwrite(file, Buffer.from(text), old.size));
 }
 
-async function writeAndRename(file: string, text: string, mode: number, old: Stats | undefined): Promise<void> {
+/** @returns false if the text fits on the disk, but the file must keep its inode */
+async function writeAndRename(file: string, text: string, mode: number, old: Stats | undefined): Promise<boolean> {
   // A rename ignores that the file is read-only.
   if (old !== undefined) await access(file, constants.W_OK);
   const temporary = `${dirname(file)}/.quorate-${process.pid}-${process.hrtime.bigint()}.tmp`;
   await using handle = await open(temporary, "wx", old === undefined ? mode : 0o600);
   try {
-    if (old !== undefined) await handle.chown(old.uid, old.gid).then(() => handle.chmod(old.mode));
     await handle.writeFile(text);
+    // If the file has an ACL, its group bits are the ACL's mask. On a new file they would admit the whole group.
+    if (old !== undefined && (old.nlink > 1 || ((old.mode >> 3) & ~old.mode & 0o7) !== 0)) return false;
+    if (old !== undefined) await handle.chown(old.uid, old.gid).then(() => handle.chmod(old.mode));
     await handle.sync();
     await handle.close();
     await rename(temporary, file);
+    return true;
   } finally {
     await rm(temporary, { force: true });
   }

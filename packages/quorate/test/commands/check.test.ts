@@ -142,3 +142,10 @@ test.for([
   ]);
   expect((await call(["check", "--ignore", "queue-unknown-znodes"], server)).status).toBe(0);
 });
+
+test("check does not take an application's directory named items for a queue", async () => {
+  await using server = await EmbeddedServer.start();
+  await using client = await connect(server.connectString);
+  await client.create("/shop/items/q1-report-1767225600", null, { parents: true });
+  expect(await call(["check"], server)).toMatchObject({ status: 0, stdout: "no problems; checked 0 recipes in /\n" });
+});

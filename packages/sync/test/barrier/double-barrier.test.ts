@@ -423,7 +423,7 @@ test("leave() with an aborted signal is a normal departure, even if the client c
   await using other = await zookeeper.connect();
   const [a, b] = [memberOf(client, "a"), memberOf(other, "b")];
   await Promise.all([a.enter(), b.enter()]);
-  await expect(a.leave({ signal: AbortSignal.abort() }).finally(() => client.close())).rejects.toMatchObject({
+  await expect(a.leave({ signal: AbortSignal.abort() }).finally(() => void client.close())).rejects.toMatchObject({
     code: "ABORTED",
   });
   expect(await b.leave()).toEqual(all(2));

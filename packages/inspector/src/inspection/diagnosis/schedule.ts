@@ -66,7 +66,9 @@ export function lateSchedule({ path, participants }: ScheduleItem, context: Diag
         : "a run is overdue",
       advice: isRunning
         ? "Check whether that run is stuck. The option runTimeoutMs limits the duration of a run."
-        : "Check the log of the schedule's first process, and restart it if it is stuck.",
+        : pausedAt !== undefined && last?.outcome === "interrupted"
+          ? "The pause may hold back an interrupted run, which goes first. Fix its cause, then resume or trigger again."
+          : "Check the log of the schedule's first process, and restart it if it is stuck.",
       sinceMs: dueMs,
       fromMs: waitingMs + thresholds.overdueAfterMs,
       fingerprint,

@@ -19,7 +19,7 @@ export const queueLayout: Layout<QueueItem> = {
       return nodeName(directory) === "capacity" ? [directory, parentPath(directory)] : [directory];
     }
     // Also matches an item with a malformed name, which may be the last znode of its queue.
-    const isPart = /^q-?\d+-.*\d{9}$|-put-\d{10}$/.test(name);
+    const isPart = parseItemName(name) !== undefined || /^q.*-g\w{1,10}-\w{18,20}-\d{10}$|-put-\d{10}$/.test(name);
     if (isPart && directories.includes(nodeName(directory))) return [parentPath(directory)];
     if (isRecord(path)) return [parentPath(directory)];
     const home = foreignQueuePathOf(path);
