@@ -70,6 +70,28 @@ async function serve(listener: RequestListener): Promise<void> {
   await registry.register({ name: "orders", address: "127.0.0.1", port: await listen(createServer(listener)) });
 }
 
+describe("a stream as the body of request()", () => {
+  const put = (body: Readable, dispatcher: undici.Dispatcher) =>
+    request("http://orders.service/", { method: "PUT", body, dispatcher }).then((response) => response.body.text());
+
+  test("goes to another instance after a refused connection", async () => {
+    await using refusing = await refusingPort();
+    await registry.register({ name: "orders", address: "127.0.0.1", port: refusing.port });
+    await serve((incoming, response) => void incoming.pipe(response));
+    const dispatcher = dispatcherOf();
+    for (const data of ["a", "b"]) expect(await put(Readable.from([Buffer.from(data)]), dispatcher)).toBe(data);
+    expect(ejections).toHaveLength(1);
+  });
+
+  test("is not sent again after its connection breaks", async () => {
+    const body = new Readable({ read() {} });
+    body.push("half");
+    for (let count = 0; count < 2; count++) await serve(({ socket }) => void socket.destroy());
+    await expect(put(body, dispatcherOf())).rejects.toThrow();
+    expect(ejections).toHaveLength(1);
+  });
+});
+
 describe.each(calls)("%s", (_name, call) => {
   const url = "http://orders.service/";
 
@@ -81,6 +103,7 @@ describe.each(calls)("%s", (_name, call) => {
       isComposed ? dispatcherOf(options).compose((dispatch) => dispatch) : dispatcherOf(options);
     const reasons = [
       ["a timeout", 1, timeout],
+      ["axios' timeout", 1, Object.assign(new Error("too slow"), { code: "ETIMEDOUT" })],
       ["another abort", 0, undefined],
     ] as const;
 

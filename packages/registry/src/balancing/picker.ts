@@ -25,6 +25,8 @@ export interface Enabled<Payload> {
 
 export interface PickerOptions<Payload> {
   readonly strategy: Strategy<Payload>;
+  /** Returns how many instances the first pick passes over, so that views with one call each take turns. */
+  readonly firstTurn?: () => number;
   readonly records: InstanceStats;
   readonly warmUp?: WarmUp | undefined;
   readonly random: RandomSource;
@@ -48,6 +50,7 @@ export class Picker<Payload> {
   readonly #options: PickerOptions<Payload>;
   readonly #ownKey: string;
   readonly #warmUp: WarmUp | undefined;
+  #hasPicked = false;
   /** The last candidate list, with the ejected instances removed. */
   #healthy: {
     readonly of: Instances<Payload>;
@@ -66,6 +69,11 @@ export class Picker<Payload> {
   }
 
   pick(enabled: Enabled<Payload>, options: PickOptions<Payload>): ServiceInstance<Payload> | undefined {
+    if (!this.#hasPicked && enabled.paths.length > 0) {
+      this.#hasPicked = true;
+      const turn = (this.#options.firstTurn?.() ?? 0) % enabled.paths.length;
+      for (const path of enabled.paths.slice(0, turn)) this.#options.records.skipped(path);
+    }
     const picked =
       this.#warmUp === undefined ? this.#choose(enabled, options) : this.#chooseWarm(enabled, options, this.#warmUp);
     if (picked !== undefined) this.#options.records.picked(picked.path);
@@ -82,7 +90,15 @@ export class Picker<Payload> {
   ): ServiceInstance<Payload> | undefined {
     const { records, random } = this.#options;
     const now = timers.performance.now();
-    let choice = this.#choose(enabled, options);
+    // A rejected instance must look as busy as any other, or `leastLoaded()` would choose it again.
+    const rejected = new Set<string>();
+    let highest = 0;
+    const outstanding: PickContext["outstanding"] = ({ path }) => {
+      highest = Math.max(highest, records.outstanding(path));
+      return rejected.has(path) ? highest : records.outstanding(path);
+    };
+    const context = { ...this.#context(options.key), outstanding };
+    let choice = this.#choose(enabled, options, context);
     for (
       let rejections = 0, repeats = 0;
       choice !== undefined && rejections < maxRejections && repeats < maxRepeats;
@@ -91,16 +107,20 @@ export class Picker<Payload> {
       const share = warmUp.share(choice.path, enabled.paths.length, now);
       if (share === 1 || random.float() < share) break;
       records.skipped(choice.path);
-      const next = this.#choose(enabled, options) ?? choice;
+      rejected.add(choice.path);
+      const next = this.#choose(enabled, options, context) ?? choice;
       repeats = next === choice ? repeats + 1 : 0;
       choice = next;
     }
     return choice;
   }
 
-  #choose(enabled: Enabled<Payload>, { key, filter }: PickOptions<Payload>): ServiceInstance<Payload> | undefined {
+  #choose(
+    enabled: Enabled<Payload>,
+    { key, filter }: PickOptions<Payload>,
+    context = this.#context(key),
+  ): ServiceInstance<Payload> | undefined {
     const { strategy, records, logger, random } = this.#options;
-    const context = this.#context(key);
     const ejected = records.ejected(enabled.paths, timers.performance.now());
     // From a part of the view, `weighted()` cannot tell whether all weights are 0.
     const isPartial = ejected.size > 0 || filter !== undefined;

@@ -60,11 +60,16 @@ export interface DiscoveryOptions {
   readonly onInvalid: ((entry: InvalidEntry) => void) | undefined;
 }
 
+/** A gateway may look up any number of names. */
+const maxCountedServices = 1_000;
+
 /** Opens the services and name lists of one registry, in any layout. */
 export class Discovery {
   readonly #options: DiscoveryOptions;
   readonly #opening = new OpeningCalls();
   readonly #open = new Set<AsyncDisposable>();
+  /** How many views of each service have begun to pick, by path. */
+  readonly #turns = new Map<string, number>();
 
   constructor(options: DiscoveryOptions) {
     this.#options = options;
@@ -113,6 +118,7 @@ export class Discovery {
       shared,
       entries,
       strategy,
+      firstTurn: () => this.#nextTurn(path),
       ejection: policy,
       warmUp: warmUpMs === 0 ? undefined : new WarmUp(warmUpMs),
       snapshot,
@@ -123,6 +129,13 @@ export class Discovery {
     });
     this.#open.add(service);
     return service;
+  }
+
+  #nextTurn(path: string): number {
+    const turn = this.#turns.get(path) ?? 0;
+    if (this.#turns.size === maxCountedServices) this.#turns.clear();
+    this.#turns.set(path, turn + 1);
+    return turn;
   }
 
   async #services(path: string, open: Layout<unknown>["open"], options: CallOptions): Promise<ServiceNames> {

@@ -13,7 +13,8 @@ import {
   warningLimiter,
 } from "@quorate/core/internal";
 import { type CallOptions, type ErrorContext, withDeadline } from "@quorate/core/recipe";
-import { type CallOutcome, InstanceStats, isTimeout, type ResolvedEjectionPolicy } from "../balancing/ejection.ts";
+import { outcomeOfError } from "../balancing/call-errors.ts";
+import { type CallOutcome, InstanceStats, type ResolvedEjectionPolicy } from "../balancing/ejection.ts";
 import { type Enabled, Picker, type PickOptions, pickOptions } from "../balancing/picker.ts";
 import type { Strategy } from "../balancing/strategies.ts";
 import type { WarmUp } from "../balancing/warm-up.ts";
@@ -40,6 +41,7 @@ export interface ServiceOptions<Payload> {
   readonly shared: SharedView;
   readonly entries: EntryDecoder<Payload>;
   readonly strategy: Strategy<Payload>;
+  readonly firstTurn?: () => number;
   readonly ejection: ResolvedEjectionPolicy | undefined;
   readonly warmUp: WarmUp | undefined;
   readonly snapshot: ViewSnapshot | undefined;
@@ -177,7 +179,8 @@ export class Service<Payload = unknown> implements AsyncDisposable {
 
   /**
    * Picks an instance, calls `call` with it and reports the result: success if it resolves, failure if it rejects,
-   * cancelled if it rejects with an `AbortError` whose cause is not a timeout.
+   * cancelled if it rejects with an `AbortError` whose cause is not a timeout. An error whose `response` has a status
+   * from 400 to 499, as axios, got and ky throw it, is a success.
    *
    * @throws NoInstanceError; errors of `call`
    */
@@ -191,8 +194,7 @@ export class Service<Payload = unknown> implements AsyncDisposable {
       this.report(instance, "success");
       return result;
     } catch (error) {
-      const isCancelled = (error as Error | undefined)?.name === "AbortError" && !isTimeout(error);
-      this.report(instance, isCancelled ? "cancelled" : "failure");
+      this.report(instance, outcomeOfError(error));
       throw error;
     }
   }

@@ -25,9 +25,7 @@ export interface Observer {
 
 /** Derived from `dispatch`, because undici has changed the type's name. */
 export type Handler = Parameters<Dispatcher["dispatch"]>[1];
-type Arguments = readonly unknown[];
-/** Runs instead of a handler's method, and calls that method through `next`. */
-type Hook = (args: Arguments, next: (args: Arguments) => unknown) => unknown;
+type Method = (...args: unknown[]) => unknown;
 
 /**
  * Wraps a handler so that it also notifies an observer. undici has two handler interfaces: the legacy one up to version
@@ -35,80 +33,94 @@ type Hook = (args: Arguments, next: (args: Arguments) => unknown) => unknown;
  * undefined.
  */
 export function observed(handler: Handler, observer: Observer): Handler {
-  const hooks = hooksOf(observer);
-  return new Proxy(handler, {
-    get(target, key) {
-      const value: unknown = Reflect.get(target, key, target);
-      if (typeof value !== "function") return value;
-      const hook = hooks.get(key);
-      const next = (args: Arguments): unknown => Reflect.apply(value, target, args);
-      return (...args: Arguments): unknown => (hook === undefined ? next(args) : hook(args, next));
-    },
-  });
+  return new Proxy(handler, new Observation(observer));
 }
 
-function hooksOf(observer: Observer): ReadonlyMap<unknown, Hook> {
-  let hasBegun = false;
-  /** Stays false if the caller gave up before there was a connection, because undici then aborts at the start. */
-  let isSent = false;
-  let isOver = false;
-  let status: number | undefined;
+/** The state of one request, which intercepts the calls of its handler. */
+class Observation implements ProxyHandler<Handler> {
+  readonly #observer: Observer;
   /** The state of a legacy handler, which has no controller. */
-  const legacy = { aborted: false, paused: false };
-  const recordStatus = (code: unknown): void => {
+  readonly #legacy = { aborted: false, paused: false };
+  #hasBegun = false;
+  /** Stays false if the caller gave up before there was a connection, because undici then aborts at the start. */
+  #isSent = false;
+  #isOver = false;
+  #status: number | undefined;
+
+  constructor(observer: Observer) {
+    this.#observer = observer;
+  }
+
+  get(handler: Handler, key: string | symbol): unknown {
+    const value: unknown = handler[key as keyof Handler];
+    if (typeof value !== "function") return value;
+    return (...args: unknown[]) => this.#intercept(key, args, () => value.apply(handler, args));
+  }
+
+  /** @param next calls the handler's method with `args`, including any that were replaced */
+  #intercept(key: string | symbol, args: unknown[], next: () => unknown): unknown {
+    const legacy = this.#legacy;
+    switch (key) {
+      case "onConnect":
+        args[0] = precededBy(() => (legacy.aborted = true), args[0] as Method);
+        return this.#begin(legacy, next);
+      case "onRequestStart":
+        return this.#begin(args[0] as Flow, next);
+      case "onHeaders":
+        args[2] = precededBy(() => (legacy.paused = false), args[2] as Method);
+        this.#recordStatus(args[0]);
+        return next();
+      case "onResponseStart":
+        this.#recordStatus(args[1]);
+        return next();
+      case "onData": {
+        const result = next();
+        legacy.paused = result === false;
+        return result;
+      }
+      case "onUpgrade":
+      case "onRequestUpgrade":
+        this.#recordStatus(args[key === "onUpgrade" ? 0 : 1]);
+        return this.#end(next);
+      case "onComplete":
+      case "onResponseEnd":
+        return this.#end(next);
+      case "onError":
+        return this.#fail(next, args[0] as Error, legacy);
+      case "onResponseError":
+        return this.#fail(next, args[1] as Error, args[0] as Flow);
+      default:
+        return next();
+    }
+  }
+
+  #begin(flow: Flow, next: () => unknown): unknown {
+    this.#hasBegun = true;
+    this.#observer.started?.();
+    const result = next();
+    this.#isSent = flow?.aborted !== true;
+    return result;
+  }
+
+  #recordStatus(code: unknown): void {
     // Other 1xx statuses are informational and precede the final response.
-    if ((code as number) >= 200 || code === 101) status = code as number;
-  };
-  const ended = (error?: Error, flow?: Flow): void => {
-    const wasWaiting = isSent && flow?.paused !== true;
-    if (!isOver) observer.ended({ status, error, isCancelled: flow?.aborted === true, wasWaiting });
-    isOver = true;
-  };
-  const begin = (flow: Flow, start: () => unknown): unknown => {
-    hasBegun = true;
-    observer.started?.();
-    const result = start();
-    isSent = flow?.aborted !== true;
-    return result;
-  };
-  const failed = (error: unknown, flow: Flow, passOn: () => unknown): unknown => {
-    if (!hasBegun && observer.failedEarly(error as Error)) return undefined;
-    ended(error as Error, flow);
-    return passOn();
-  };
-  const onConnect: Hook = ([abort, ...rest], next) => {
-    const observedAbort = (reason: unknown): void => {
-      legacy.aborted = true;
-      (abort as (reason: unknown) => void)(reason);
-    };
-    return begin(legacy, () => next([observedAbort, ...rest]));
-  };
-  const onHeaders: Hook = ([code, headers, resume, ...rest], next) => {
-    recordStatus(code);
-    const observedResume = (): void => {
-      legacy.paused = false;
-      (resume as () => void)();
-    };
-    return next([code, headers, observedResume, ...rest]);
-  };
-  const onData: Hook = (args, next) => {
-    const result = next(args);
-    legacy.paused = result === false;
-    return result;
-  };
-  return new Map<unknown, Hook>([
-    ["onConnect", onConnect],
-    ["onHeaders", onHeaders],
-    ["onData", onData],
-    ["onUpgrade", (args, next) => (recordStatus(args[0]), ended(), next(args))],
-    ["onComplete", (args, next) => (ended(), next(args))],
-    ["onError", (args, next) => failed(args[0], legacy, () => next(args))],
-    ["onRequestStart", (args, next) => begin(args[0] as Flow, () => next(args))],
-    ["onResponseStart", (args, next) => (recordStatus(args[1]), next(args))],
-    ["onRequestUpgrade", (args, next) => (recordStatus(args[1]), ended(), next(args))],
-    ["onResponseEnd", (args, next) => (ended(), next(args))],
-    ["onResponseError", (args, next) => failed(args[1], args[0] as Flow, () => next(args))],
-  ]);
+    if ((code as number) >= 200 || code === 101) this.#status = code as number;
+  }
+
+  #fail(next: () => unknown, error: Error, flow: Flow): unknown {
+    return !this.#hasBegun && this.#observer.failedEarly(error) ? undefined : this.#end(next, error, flow);
+  }
+
+  #end(next: () => unknown, error?: Error, flow?: Flow): unknown {
+    const [isCancelled, wasWaiting] = [flow?.aborted === true, this.#isSent && flow?.paused !== true];
+    if (!this.#isOver) this.#observer.ended({ status: this.#status, error, isCancelled, wasWaiting });
+    this.#isOver = true;
+    return next();
+  }
+}
+
+function precededBy(record: () => void, method: Method): Method {
+  return (...args) => (record(), method(...args));
 }
 
 /** What the caller has done to a request, as undici's controller reports it. An early error has no controller. */

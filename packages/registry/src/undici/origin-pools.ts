@@ -1,4 +1,5 @@
 import { Agent, type Dispatcher } from "undici";
+import { failoverAgent } from "./failover-connector.ts";
 
 /** One request's use of a dispatcher. Call `release()` once, when the request has ended. */
 export interface PoolUse {
@@ -11,6 +12,8 @@ interface OriginPool {
   requests: number;
   connections: number;
   hasDeparted: boolean;
+  /** The requests in flight that cannot try another instance. */
+  lastAttempts: number;
 }
 
 /**
@@ -25,16 +28,18 @@ export class OriginPools {
   /** Set after the end. It rejects requests with undici's own errors. */
   #ended: Agent | undefined;
 
-  acquire(origin: string): PoolUse {
+  acquire(origin: string, canFailOver = false): PoolUse {
     if (this.#ended !== undefined) return { dispatcher: this.#ended, release() {} };
     const pool = this.#pools.get(origin) ?? this.#open(origin);
     pool.requests++;
+    if (!canFailOver) pool.lastAttempts++;
     // Another instance has the same address.
     pool.hasDeparted = false;
     return {
       dispatcher: pool.agent,
       release: () => {
         pool.requests--;
+        if (!canFailOver) pool.lastAttempts--;
         this.#closeIfUnused(origin, pool);
       },
     };
@@ -57,7 +62,8 @@ export class OriginPools {
   }
 
   #open(origin: string): OriginPool {
-    const pool: OriginPool = { agent: new Agent(), requests: 0, connections: 0, hasDeparted: false };
+    const agent = failoverAgent(() => pool.lastAttempts === 0);
+    const pool: OriginPool = { agent, requests: 0, connections: 0, hasDeparted: false, lastAttempts: 0 };
     pool.agent.on("connect", () => void pool.connections++);
     pool.agent.on("disconnect", () => {
       pool.connections--;

@@ -1,0 +1,36 @@
+import { isIP, type Socket } from "node:net";
+import { timers } from "@quorate/core/internal";
+import { Agent, buildConnector, errors, Pool } from "undici";
+
+/** Allows for one lost SYN, which Linux repeats after a second. */
+const failoverMs = 1_200;
+
+/** Each pool gets its own connector, because undici 8 opens a second pool for requests that must not use HTTP/2. */
+export function failoverAgent(canFailOver: () => boolean): Agent {
+  return new Agent({
+    factory: (origin, options: Pool.Options) =>
+      new Pool(origin, { ...options, connect: failoverConnector(options, canFailOver) }),
+  });
+}
+
+/**
+ * A host that has vanished does not refuse connections. If another instance can take the request, this limits the TCP
+ * handshake, which the host's kernel answers. DNS and TLS can be slow in a healthy service, and keep undici's limit.
+ */
+function failoverConnector({ allowH2 }: Pool.Options, canFailOver: () => boolean): buildConnector.connector {
+  const connect = buildConnector(allowH2 === undefined ? {} : { allowH2 });
+  return (options, callback) => {
+    const socket = connect(options, callback) as unknown as Socket;
+    const giveUp = (): void => {
+      if (socket.connecting && canFailOver()) socket.destroy(new errors.ConnectTimeoutError());
+    };
+    // After a blocked event loop, timers run before the socket's events.
+    const limit = (): void => {
+      const timer = timers.setTimeout(() => timers.setImmediate(giveUp), failoverMs);
+      const cancel = (): void => timers.clearTimeout(timer);
+      socket.once("connect", cancel).once("close", cancel);
+    };
+    if (isIP(options.hostname) === 0) socket.once("lookup", limit);
+    else limit();
+  };
+}
