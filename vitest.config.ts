@@ -214,6 +214,8 @@ const projects: readonly Project[] = [
       "test/released/exports.test.ts",
       // Needs undici and the inspector.
       "test/embedded/cancellation/cancellation.test.ts",
+      // Needs axios and undici.
+      "test/embedded/registry-axios.test.ts",
       // Needs Express, Koa, Hono and Fastify.
       "test/embedded/shutdown-servers.test.ts",
       // Need NestJS.

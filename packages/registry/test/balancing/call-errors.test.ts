@@ -1,0 +1,16 @@
+import { expect, test } from "vitest";
+import { outcomeOfError } from "../../src/balancing/call-errors.ts";
+
+test.for([
+  [{ response: { status: 404 } }, "success"],
+  [{ response: { statusCode: 400 } }, "success"],
+  [{ response: { status: 500 } }, "failure"],
+  [{ code: "ECONNRESET", response: { statusCode: 302 } }, "failure"],
+  [{ name: "TimeoutError", response: { statusCode: 404 } }, "failure"],
+  [{ name: "AbortError", cause: { code: "ETIMEDOUT" } }, "failure"],
+  [{ name: "AbortError", cause: { code: "ETIMEDOUT", syscall: "connect" } }, "cancelled"],
+  [{ code: "ETIMEDOUT", syscall: "connect" }, "failure"],
+  [null, "failure"],
+] as const)("the error %j counts as %s", ([error, outcome]) => {
+  expect(outcomeOfError(error)).toBe(outcome);
+});

@@ -1,0 +1,50 @@
+import { expect, test } from "vitest";
+import { eventually } from "../../../../test/support/eventually.ts";
+import { ownServer } from "../../../../test/support/own-server.ts";
+import { leastLoaded, ServiceRegistry } from "../../src/index.ts";
+
+async function registryWith(ids: readonly string[], names = ["orders"]): Promise<ServiceRegistry> {
+  const { open } = await ownServer();
+  const registry = new ServiceRegistry(await open());
+  for (const name of names) for (const id of ids) await registry.register({ name, id, address: "h", port: 1 });
+  return registry;
+}
+
+test.for([
+  ["keeps", { status: 404 }, 2],
+  ["keeps", { statusCode: 409 }, 2],
+  ["ejects", { status: 500 }, 1],
+  ["ejects", { statusCode: 302 }, 1],
+] as const)("run() %s an instance after an error with the response %j", async ([, response, remaining]) => {
+  const registry = await registryWith(["a", "b"]);
+  await using orders = await registry.discover("orders", { ejection: { failures: 1, ejectionMs: 300_000 } });
+  const error = Object.assign(new Error("request failed"), { response });
+  await expect(orders.run(() => Promise.reject(error))).rejects.toBe(error);
+  expect(new Set([orders.pick()?.id, orders.pick()?.id]).size).toBe(remaining);
+});
+
+test("pick() continues each service's round when every call opens a new view", async () => {
+  const picks = { orders: [] as unknown[], stock: [] as unknown[] };
+  const registry = await registryWith(["a", "b", "c", "d"], Object.keys(picks));
+  for (let call = 0; call < 8; call++) {
+    for (const [name, ids] of Object.entries(picks)) {
+      // A view that never picks must not use up a turn.
+      await using _idle = await registry.discover(name);
+      await using view = await registry.discover(name);
+      ids.push(view.pick()?.id);
+    }
+  }
+  expect([picks.orders.join(""), picks.stock.join("")]).toEqual(["abcdabcd", "abcdabcd"]);
+});
+
+test("leastLoaded() rarely picks an idle instance during warmUpMs, even if the warm instance is busy", async () => {
+  const registry = await registryWith(["warm"]);
+  await using orders = await registry.discover("orders", { strategy: leastLoaded(), warmUpMs: 86_400_000 });
+  await registry.register({ name: "orders", id: "cold", address: "h", port: 2 });
+  await eventually(() => expect(orders.instances).toHaveLength(2));
+  // Without a report, every call stays outstanding.
+  const picks = Array.from({ length: 2_000 }, () => orders.pick()?.id);
+  const cold = picks.filter((id) => id === "cold").length;
+  expect(cold).toBeGreaterThan(0);
+  expect(cold).toBeLessThan(200);
+});
