@@ -1,15 +1,16 @@
+// oxlint-disable-next-line no-restricted-imports -- undici opens the socket, and this module only limits its handshake
 import { isIP, type Socket } from "node:net";
 import { timers } from "@quorate/core/internal";
 import { Agent, buildConnector, errors, Pool } from "undici";
 
-/** Allows for one lost SYN, which Linux repeats after a second. */
+/** Allows for one lost SYN, which Linux retransmits after a second. */
 const failoverMs = 1_200;
 
 /** Each pool gets its own connector, because undici 8 opens a second pool for requests that must not use HTTP/2. */
-export function failoverAgent(canFailOver: () => boolean): Agent {
+export function failoverAgent(canFailOver: (origin: string) => boolean): Agent {
   return new Agent({
     factory: (origin, options: Pool.Options) =>
-      new Pool(origin, { ...options, connect: failoverConnector(options, canFailOver) }),
+      new Pool(origin, { ...options, connect: failoverConnector(options, () => canFailOver(String(origin))) }),
   });
 }
 
@@ -22,7 +23,8 @@ function failoverConnector({ allowH2 }: Pool.Options, canFailOver: () => boolean
   return (options, callback) => {
     const socket = connect(options, callback) as unknown as Socket;
     const giveUp = (): void => {
-      if (socket.connecting && canFailOver()) socket.destroy(new errors.ConnectTimeoutError());
+      const message = `connecting to ${options.host} timed out after ${failoverMs} ms`;
+      if (socket.connecting && canFailOver()) socket.destroy(new errors.ConnectTimeoutError(message));
     };
     // After a blocked event loop, timers run before the socket's events.
     const limit = (): void => {

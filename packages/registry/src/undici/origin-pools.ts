@@ -62,7 +62,8 @@ export class OriginPools {
   }
 
   #open(origin: string): OriginPool {
-    const agent = failoverAgent(() => pool.lastAttempts === 0);
+    // Any other origin is the target of a redirect.
+    const agent = failoverAgent((target) => target === origin && pool.lastAttempts === 0);
     const pool: OriginPool = { agent, requests: 0, connections: 0, hasDeparted: false, lastAttempts: 0 };
     pool.agent.on("connect", () => void pool.connections++);
     pool.agent.on("disconnect", () => {

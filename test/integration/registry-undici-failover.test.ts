@@ -1,0 +1,176 @@
+import { subscribe, unsubscribe } from "node:diagnostics_channel";
+import dns from "node:dns";
+import { once } from "node:events";
+import http from "node:http";
+import net, { type AddressInfo } from "node:net";
+import { setTimeout as sleep } from "node:timers/promises";
+import { Worker } from "node:worker_threads";
+import { type Client, connect } from "@quorate/core";
+import { ServiceRegistry } from "@quorate/registry";
+import { createDispatcher, type DispatcherOptions } from "@quorate/registry/undici";
+import { EmbeddedServer } from "@quorate/testing";
+import * as undici from "undici";
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
+
+/** Longer than the dispatcher's limit for a TCP handshake, and shorter than undici's connect timeout. */
+const delayMs = 1_600;
+const loopback = "127.0.0.1";
+
+let server: EmbeddedServer;
+let client: Client;
+let registry: ServiceRegistry;
+
+beforeEach(async () => {
+  server = await EmbeddedServer.start();
+  client = await connect(server.connectString);
+  registry = new ServiceRegistry(client);
+});
+
+afterEach(async () => {
+  vi.restoreAllMocks();
+  await client.close();
+  await server.close();
+});
+
+async function listen(listener: net.Server): Promise<number> {
+  onTestFinished(() => void listener.close());
+  await once(listener.listen(0, loopback), "listening");
+  return (listener.address() as AddressInfo).port;
+}
+
+function healthyPort(body = "healthy"): Promise<number> {
+  return listen(http.createServer((_, response) => response.end(body)));
+}
+
+/** Calls `listener` each time that undici has started to connect to the port. */
+function onConnecting(port: number, listener: () => void): void {
+  const onMessage = (message: unknown): void => {
+    if (Number((message as { connectParams: { port: string } }).connectParams.port) === port) queueMicrotask(listener);
+  };
+  subscribe("undici:client:beforeConnect", onMessage);
+  onTestFinished(() => void unsubscribe("undici:client:beforeConnect", onMessage));
+}
+
+/** A server that drops SYNs for `delayMs` after undici's first one: its thread is blocked, and its backlog is full. */
+async function slowPort(): Promise<number> {
+  const gate = new Int32Array(new SharedArrayBuffer(4));
+  const program = `
+    const { parentPort, workerData } = require("node:worker_threads");
+    const server = require("node:http").createServer((_, response) => response.end("slow"));
+    server.listen({ port: 0, host: "${loopback}", backlog: 1 }, () => {
+      parentPort.postMessage(server.address().port);
+      Atomics.wait(workerData, 0, 0);
+    });`;
+  const worker = new Worker(program, { eval: true, workerData: gate });
+  const [port] = (await once(worker, "message")) as [number];
+  const backlog = [net.connect(port, loopback), net.connect(port, loopback)];
+  onTestFinished(async () => {
+    for (const socket of backlog) socket.destroy();
+    await worker.terminate();
+  });
+  await Promise.any(backlog.map((socket) => once(socket, "connect")));
+  onConnecting(port, () => setTimeout(() => setImmediate(() => Atomics.notify(gate, 0)), delayMs));
+  return port;
+}
+
+/** Resolves every name to the loopback address. */
+function mockLookup(afterMs: number): void {
+  const { lookup } = dns;
+  const delayed = (_: string, ...rest: unknown[]) =>
+    setTimeout(() => Reflect.apply(lookup, dns, [loopback, ...rest]), afterMs);
+  vi.spyOn(dns, "lookup").mockImplementation(delayed as never);
+}
+
+async function register(port: number, address = loopback): Promise<void> {
+  await registry.register({ name: "orders", address, port });
+}
+
+function open(options: DispatcherOptions = {}): undici.Dispatcher {
+  const dispatcher = createDispatcher(registry, options);
+  onTestFinished(() => dispatcher.destroy());
+  return dispatcher;
+}
+
+async function get(dispatcher: undici.Dispatcher, url = "http://orders.service/", options = {}): Promise<string> {
+  return (await undici.request(url, { dispatcher, ...options })).body.text();
+}
+
+/** Starts a request at each of two instances, and resolves with the sorted bodies. */
+async function getBoth(dispatcher = open()): Promise<string[]> {
+  return (await Promise.all([get(dispatcher), get(dispatcher)])).sort();
+}
+
+test.for([loopback, "orders.test"])(
+  "request() tries another instance if the TCP handshake with %s exceeds 1.2 s",
+  async (address) => {
+    await register(await slowPort(), address);
+    await register(await healthyPort());
+    mockLookup(0);
+    expect(await getBoth()).toEqual(["healthy", "healthy"]);
+  },
+);
+
+test("request() waits for a slow TCP handshake with the last instance", async () => {
+  await register(await slowPort());
+  await register(await slowPort());
+  expect(await get(open())).toBe("slow");
+});
+
+test("request() waits for a slow TCP handshake in the last of its attempts", async () => {
+  await register(await slowPort());
+  await register(await healthyPort());
+  expect(await getBoth(open({ attempts: 1 }))).toEqual(["healthy", "slow"]);
+});
+
+test("request() waits for a slow TCP handshake through the user's own dispatcher", async () => {
+  const dispatcher = new undici.Agent();
+  onTestFinished(() => dispatcher.destroy());
+  await register(await slowPort());
+  await register(await healthyPort());
+  expect(await getBoth(open({ dispatcher }))).toEqual(["healthy", "slow"]);
+});
+
+test("request() waits for a slow TCP handshake with a host that is not a service", async () => {
+  expect(await get(open(), `http://${loopback}:${await slowPort()}/`)).toBe("slow");
+});
+
+test("request() waits for a slow TCP handshake with the target of a redirect", async () => {
+  const location = `http://${loopback}:${await slowPort()}/`;
+  const port = await listen(http.createServer((_, response) => response.writeHead(302, { location }).end()));
+  await register(port);
+  await register(port);
+  // Only the Agent of undici 6 follows redirects itself.
+  const dispatcher = "createRedirectInterceptor" in undici ? open() : open().compose(undici.interceptors.redirect());
+  expect(await get(dispatcher, undefined, { maxRedirections: 1 })).toBe("slow");
+});
+
+test("request() waits for a slow DNS lookup although another instance is available", async () => {
+  await register(await healthyPort("slow"), "orders.test");
+  await register(await healthyPort());
+  mockLookup(delayMs);
+  expect(await getBoth()).toEqual(["healthy", "slow"]);
+});
+
+test("request() waits for a slow TLS handshake although another instance is available", async () => {
+  const silent = net.createServer();
+  await registry.register({ name: "orders", address: loopback, sslPort: await listen(silent) });
+  await register(await healthyPort());
+  const wasOpen = once(silent, "connection").then(async ([socket]) => {
+    socket.resume();
+    await sleep(delayMs);
+    const { readable } = socket;
+    silent.close();
+    socket.destroy();
+    return readable;
+  });
+  await getBoth();
+  expect(await wasOpen).toBe(true);
+});
+
+test("request() keeps a connection that was established while the event loop was blocked", async () => {
+  const port = await healthyPort("kept");
+  await register(port);
+  await register(await healthyPort());
+  onConnecting(port, () => setImmediate(() => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, delayMs)));
+  expect(await getBoth()).toEqual(["healthy", "kept"]);
+});
