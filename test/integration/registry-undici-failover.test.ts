@@ -6,11 +6,12 @@ import net, { type AddressInfo } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Worker } from "node:worker_threads";
 import { type Client, connect } from "@quorate/core";
-import { ServiceRegistry } from "@quorate/registry";
+import { ServiceRegistry, weighted } from "@quorate/registry";
 import { createDispatcher, type DispatcherOptions } from "@quorate/registry/undici";
 import { EmbeddedServer } from "@quorate/testing";
 import * as undici from "undici";
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
+import { skipWithout } from "../support/platform.ts";
 
 /** Longer than the dispatcher's limit for a TCP handshake, and shorter than undici's connect timeout. */
 const delayMs = 1_600;
@@ -53,6 +54,7 @@ function onConnecting(port: number, listener: () => void): void {
 
 /** A server that drops SYNs for `delayMs` after undici's first one: its thread is blocked, and its backlog is full. */
 async function slowPort(): Promise<number> {
+  skipWithout("a full backlog that drops SYNs");
   const gate = new Int32Array(new SharedArrayBuffer(4));
   const program = `
     const { parentPort, workerData } = require("node:worker_threads");
@@ -173,4 +175,29 @@ test("request() keeps a connection that was established while the event loop was
   await register(await healthyPort());
   onConnecting(port, () => setImmediate(() => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, delayMs)));
   expect(await getBoth()).toEqual(["healthy", "kept"]);
+});
+
+test("request() waits for a slow TCP handshake if the other instance has weight 0", async () => {
+  const port = await slowPort();
+  await register(port);
+  await register(await healthyPort());
+  expect(await get(open({ strategy: weighted((instance) => Number(instance.port === port)) }))).toBe("slow");
+});
+
+test("request() tries another instance although a request that cannot is waiting for the same host", async () => {
+  const port = await slowPort();
+  await register(port);
+  await register(await healthyPort());
+  const dispatcher = open();
+  const bodies = await Promise.all([getBoth(dispatcher), get(dispatcher, `http://${loopback}:${port}/`)]);
+  expect(bodies).toEqual([["healthy", "healthy"], "slow"]);
+});
+
+test("close() waits for a slow TCP handshake", async () => {
+  const port = await slowPort();
+  await register(port);
+  await register(await healthyPort());
+  const dispatcher = open();
+  onConnecting(port, () => setImmediate(() => void dispatcher.close()));
+  expect(await getBoth(dispatcher)).toEqual(["healthy", "slow"]);
 });

@@ -9,6 +9,7 @@ const features = {
   "POSIX signals": isPosix,
   "POSIX file modes": isPosix,
   "/proc": isLinux,
+  "a full backlog that drops SYNs": isLinux,
   "xdg-open": isLinux,
   "127.0.0.2": isLinux,
 };

@@ -16,7 +16,7 @@ import { type CallOptions, type ErrorContext, withDeadline } from "@quorate/core
 import { outcomeOfError } from "../balancing/call-errors.ts";
 import { type CallOutcome, InstanceStats, type ResolvedEjectionPolicy } from "../balancing/ejection.ts";
 import { type Enabled, Picker, type PickOptions, pickOptions } from "../balancing/picker.ts";
-import type { Strategy } from "../balancing/strategies.ts";
+import { eligibleFor, type Strategy } from "../balancing/strategies.ts";
 import type { WarmUp } from "../balancing/warm-up.ts";
 import type { InvalidEntry, ServiceChange } from "../entry/entry-decoder.ts";
 import { changesOf, EntryDecoder, instanceIn, nodeBeforeOf } from "../entry/entry-decoder.ts";
@@ -106,6 +106,15 @@ export class Service<Payload = unknown> implements AsyncDisposable {
    */
   get instances(): readonly ServiceInstance<Payload>[] {
     return this.#current.instances;
+  }
+
+  /**
+   * The instances that `pick()` can return.
+   *
+   * @internal
+   */
+  get eligible(): readonly ServiceInstance<Payload>[] {
+    return eligibleFor(this.#options.strategy, this.#current.enabled.instances);
   }
 
   /** Invalid entries, which are not part of `instances`. */

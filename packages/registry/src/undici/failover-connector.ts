@@ -33,6 +33,7 @@ function failoverConnector({ allowH2 }: Pool.Options, canFailOver: () => boolean
       socket.once("connect", cancel).once("close", cancel);
     };
     if (isIP(options.hostname) === 0) socket.once("lookup", limit);
-    else limit();
+    // Node.js sends the SYN in the next tick, and the caller may block the event loop until then.
+    else timers.nextTick(limit);
   };
 }

@@ -12,8 +12,6 @@ interface OriginPool {
   requests: number;
   connections: number;
   hasDeparted: boolean;
-  /** The requests in flight that cannot try another instance. */
-  lastAttempts: number;
 }
 
 /**
@@ -30,27 +28,28 @@ export class OriginPools {
 
   acquire(origin: string, canFailOver = false): PoolUse {
     if (this.#ended !== undefined) return { dispatcher: this.#ended, release() {} };
-    const pool = this.#pools.get(origin) ?? this.#open(origin);
+    const key = keyOf(origin, canFailOver);
+    const pool = this.#pools.get(key) ?? this.#open(key, canFailOver ? this.#failoverAgent(origin) : new Agent());
     pool.requests++;
-    if (!canFailOver) pool.lastAttempts++;
     // Another instance has the same address.
     pool.hasDeparted = false;
     return {
       dispatcher: pool.agent,
       release: () => {
         pool.requests--;
-        if (!canFailOver) pool.lastAttempts--;
-        this.#closeIfUnused(origin, pool);
+        this.#closeIfUnused(key, pool);
       },
     };
   }
 
-  /** Closes the origin's pool after its requests in flight have ended. */
+  /** Closes the origin's pools after their requests in flight have ended. */
   onDeparture(origin: string): void {
-    const pool = this.#pools.get(origin);
-    if (pool === undefined) return;
-    pool.hasDeparted = true;
-    this.#closeIfUnused(origin, pool);
+    for (const key of [keyOf(origin, true), keyOf(origin, false)]) {
+      const pool = this.#pools.get(key);
+      if (pool === undefined) continue;
+      pool.hasDeparted = true;
+      this.#closeIfUnused(key, pool);
+    }
   }
 
   /** @param endAgent closes or destroys one agent */
@@ -61,23 +60,31 @@ export class OriginPools {
     await Promise.all(agents.map(endAgent));
   }
 
-  #open(origin: string): OriginPool {
-    // Any other origin is the target of a redirect.
-    const agent = failoverAgent((target) => target === origin && pool.lastAttempts === 0);
-    const pool: OriginPool = { agent, requests: 0, connections: 0, hasDeparted: false, lastAttempts: 0 };
+  /** Neither the target of a redirect nor a request during the close can try another instance. */
+  #failoverAgent(origin: string): Agent {
+    return failoverAgent((target) => target === origin && this.#ended === undefined);
+  }
+
+  #open(key: string, agent: Agent): OriginPool {
+    const pool: OriginPool = { agent, requests: 0, connections: 0, hasDeparted: false };
     pool.agent.on("connect", () => void pool.connections++);
     pool.agent.on("disconnect", () => {
       pool.connections--;
-      this.#closeIfUnused(origin, pool);
+      this.#closeIfUnused(key, pool);
     });
-    this.#pools.set(origin, pool);
+    this.#pools.set(key, pool);
     return pool;
   }
 
-  #closeIfUnused(origin: string, pool: OriginPool): void {
-    if (pool.requests > 0 || (pool.connections > 0 && !pool.hasDeparted) || this.#pools.get(origin) !== pool) return;
-    this.#pools.delete(origin);
+  #closeIfUnused(key: string, pool: OriginPool): void {
+    if (pool.requests > 0 || (pool.connections > 0 && !pool.hasDeparted) || this.#pools.get(key) !== pool) return;
+    this.#pools.delete(key);
     // undici is still inside the callback that reported the end of the request or the connection.
     queueMicrotask(() => void pool.agent.close().catch(() => {}));
   }
+}
+
+/** A connection is not opened for a known request, so last attempts need their own pool to get a longer timeout. */
+function keyOf(origin: string, canFailOver: boolean): string {
+  return canFailOver ? origin : `${origin} last`;
 }
