@@ -1,5 +1,13 @@
-import { type Acl, type Client, InvalidArgumentError, openAcl, type Session, systemRandom } from "@quorate/core";
-import { joinPath, onAbort, parentPath, pause, reportsPathOf, timers } from "@quorate/core/internal";
+import {
+  type Acl,
+  type Client,
+  InvalidArgumentError,
+  openAcl,
+  Permission,
+  type Session,
+  systemRandom,
+} from "@quorate/core";
+import { catchNoAuth, joinPath, onAbort, parentPath, pause, reportsPathOf, timers } from "@quorate/core/internal";
 import { deleteOwnNode, ignoreNoNode, isConflict, retryInSession } from "@quorate/core/recipe";
 import { hasHiddenDigests } from "../history/store.ts";
 import type { LiveConfig } from "../live/live-config.ts";
@@ -33,7 +41,9 @@ export async function keepReport(client: Client, path: string, id: string, live:
     const node = joinPath(directory, systemRandom.uuid());
     let written: string | undefined;
     const write = async (): Promise<void> => {
-      const data = JSON.stringify(reportOf(id, live));
+      const report = reportOf(id, live);
+      const hidesKeys = Boolean(report.rejected?.keys.length) && (await hasMoreReaders(session, directory, path));
+      const data = JSON.stringify(hidesKeys ? { ...report, rejected: { ...report.rejected, keys: [] } } : report);
       const stat = await (data === written ? session.exists(node) : ignoreNoNode(session.set(node, data)));
       if (stat === undefined) await create(session, node, data);
       written = data;
@@ -56,6 +66,22 @@ export async function keepReport(client: Client, path: string, id: string, live:
     removeListener();
     if (written !== undefined) await deleteOwnNode(session, node).catch(() => {});
   }
+}
+
+/** Whether a client may be able to list the reports, but not to read the configuration, whose keys can be secrets. */
+async function hasMoreReaders(session: Session, directory: string, path: string): Promise<boolean> {
+  if (!session.capabilities.has("get-acl")) return false;
+  const readersOf = async (at: string): Promise<string[] | undefined> => {
+    const found = await ignoreNoNode(catchNoAuth(session.getAcl(at)));
+    if (typeof found !== "object") return undefined;
+    const readers = found.acl.filter(({ perms }) => (perms & Permission.read) !== 0);
+    // The server may hide a digest, so only the user's name counts.
+    return readers.map(({ id: { scheme, id } }) => `${scheme}:${scheme === "digest" ? id.split(":")[0] : id}`);
+  };
+  const everyone = "world:anyone";
+  const allowed = (await readersOf(path)) ?? [];
+  if (allowed.includes(everyone)) return false;
+  return ((await readersOf(directory)) ?? [everyone]).some((reader) => !allowed.includes(reader));
 }
 
 /** Creates the report with its missing directories, but nothing above `.history`. */

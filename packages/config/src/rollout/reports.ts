@@ -20,7 +20,10 @@ export interface ConfigInstance {
   readonly source: ConfigSource | "unknown";
   /** Set if the state is `rejected`. `missing`: the znode is missing or empty, and the watcher has no default. */
   readonly reason?: InvalidReason | "missing";
-  /** The key paths of the first five issues, such as `db.port`. Empty unless the state is `rejected`. */
+  /**
+   * The key paths of the first five issues, such as `db.port`. Empty unless the state is `rejected`, and empty if the
+   * reports have readers that the configuration does not have.
+   */
   readonly issues: readonly string[];
 }
 
