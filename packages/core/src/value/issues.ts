@@ -40,9 +40,11 @@ export function formatInvalid(summary: string, { reason, issues }: Omit<Invalid,
 export interface SchemaIssue {
   readonly message: string;
   readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined;
+  /** Only from zod: the unknown keys of a strict object, which are not in the path. */
+  readonly keys?: unknown;
 }
 
-const withheld = "fails validation (the schema's message is withheld because it quotes the value)";
+const withheld = "fails validation (the schema's message is withheld because it may quote the value)";
 
 /**
  * Removes the data from a schema library's issues. Messages of zod name types, but those of valibot and arktype quote
@@ -55,11 +57,15 @@ export function safeIssues(issues: readonly SchemaIssue[], value: unknown): Valu
     kept.map(({ message }) => message),
     value,
   );
-  return kept.map(({ message, path = [] }) => ({
-    message: quotes(message) ? withheld : message,
+  return kept.map(({ message, path = [], keys }) => ({
+    message: quotes(message) ? withoutValue(keys) : message,
     // Array.from, not the path's own map(): arktype's paths are a special kind of array.
     path: Array.from(path, (segment) => (typeof segment === "object" ? segment.key : segment)),
   }));
+}
+
+function withoutValue(keys: unknown): string {
+  return Array.isArray(keys) ? `has unknown keys: ${keys.slice(0, 5).map(String).join(", ").slice(0, 200)}` : withheld;
 }
 
 const maxIssues = 100;

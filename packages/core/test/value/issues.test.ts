@@ -65,3 +65,18 @@ test("read() reports the value as invalid if the schema throws", async () => {
   const later = { "~standard": { version: 1, vendor: "x", validate: async () => validate() } } as const;
   expect(await new Format(json, later).read(Buffer.from("1"))).toEqual(expected);
 });
+
+test.each([
+  ["zod", z.strictObject({})],
+  ["valibot", v.strictObject({})],
+  ["arktype", type({ "+": "reject" })],
+])("the issue of a strict %s schema names an unknown key that resembles a value", async (_, schema) => {
+  const result = await new Format<unknown>(json, schema).validate({ hostt: "localhost" });
+  const shown = result.kind === "invalid" ? result.issues.map(formatIssue).join() : "";
+  expect(shown).toContain("hostt");
+  expect(shown).not.toContain("localhost");
+});
+
+test("safeIssues() says that a withheld message may quote the value", () => {
+  expect(safeIssues([{ message: "must be >0" }], 0)[0]?.message).toContain("may quote");
+});

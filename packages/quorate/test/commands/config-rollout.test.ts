@@ -58,7 +58,7 @@ async function waiting(...args: string[]): Promise<Call> {
 async function polling(): Promise<Call> {
   const children = vi.spyOn(Object.getPrototypeOf(client) as Client, "children");
   const running = await waiting("--json");
-  await eventually(() => children.mock.calls.filter(([read]) => read === reports).length > 1);
+  await eventually(() => children.mock.calls.filter(([read]) => read === reports).length > 2);
   return running;
 }
 
@@ -209,4 +209,63 @@ test("export keeps the history of a configuration whose name ends with @instance
   await config("set", "/config/a@instances", "{}");
   const { nodes } = JSON.parse((await call(["export", "/config"], server)).stdout) as { nodes: { path: string }[] };
   expect(nodes.map((node) => node.path)).toContainEqual(expect.stringMatching(/a@instances\/\d+$/));
+});
+
+test.each([
+  ["applied", 0, ["set", path, '{"on":false}', "--wait"]],
+  ["applied", 0, ["rollback", path, "0", "--wait"]],
+  ["rejected", 1, ["set", path, "{}", "--wait", "--min-instances=2"]],
+  ["behind", 7, ["set", path, '{"on":false}', "--wait=1ms", "--min-instances=2"]],
+] as const)("--wait names an instance that the write ends, in the state %s (%i) of %j", async (state, status, args) => {
+  await using _ = await instance("a");
+  await stuck("crashed");
+  const write = ConfigWatcher.prototype[args[0]];
+  vi.spyOn(ConfigWatcher.prototype, args[0]).mockImplementation(async function (
+    this: ConfigWatcher,
+    ...given: unknown[]
+  ) {
+    await client.delete(`${reports}/stuck`);
+    return Reflect.apply(write, this, given);
+  });
+  const called = await config(...args, "--json");
+  expect([called.status, JSON.parse(called.stdout)]).toMatchObject([status, { state, gone: ["crashed"] }]);
+  expect(called.stderr).toContain("stopped reporting during the wait: crashed");
+});
+
+test("--min-instances waits for an instance that starts after the write", async () => {
+  await using _ = await instance("a");
+  const running = await waiting("--min-instances=2", "--json");
+  await using _late = await instance("b");
+  expectOutcome(await running.result, 0, "applied", [{ id: "a" }, { id: "b" }]);
+});
+
+test.each([["set", "{}"], ["edit"], ["rollback", "0"]])(
+  "config %s rejects --min-instances without --wait",
+  async (name, ...args) => {
+    const { status, stderr } = await config(name, path, ...args, "--min-instances=1");
+    expect([status, stderr]).toEqual([2, expect.stringContaining("--min-instances requires --wait")]);
+  },
+);
+
+test.each([
+  [3, []],
+  [7, ["--min-instances=1"]],
+])("--wait exits with %i given %j, and suspects only the path of a new znode", async (status, args) => {
+  const write = (): Promise<Called> => config("set", "/config/typo", "{}", "--wait=1ms", ...args);
+  expect(await write()).toMatchObject({ status, stderr: expect.stringContaining("mistyped") });
+  expect(await write()).toMatchObject({ status, stderr: expect.not.stringContaining("mistyped") });
+});
+
+test("--if-changed writes a text once, and --wait then checks the stored version", async () => {
+  await using _ = await instance("a");
+  const write = (): Promise<Called> => config("set", path, "{}", "--if-changed", "--wait", "--json");
+  expectOutcome(await write(), 1, "rejected", [{ id: "a" }]);
+  expectOutcome(await write(), 1, "rejected", [{ id: "a" }]);
+});
+
+test("--if-changed writes if only a quorum sync reveals another text", async () => {
+  vi.spyOn(Object.getPrototypeOf(client) as Client, "sync").mockImplementationOnce(async (_path, options) => {
+    if (options?.quorum === true) await client.set(path, "{}");
+  });
+  expect((await config("set", path, '{"on":true}', "--if-changed")).stdout).toContain("now has version 2");
 });

@@ -34,6 +34,16 @@ export function configStatus(): Command {
   });
 }
 
+/** With `--wait`, the ids that report before a write. The write may end an instance before the wait has seen it. */
+export async function reportingIds(run: Connected, command: Command, path: string): Promise<string[]> {
+  if (command.getOptionValue("wait") === undefined) return [];
+  const found = await optionalRead(run, instanceReader(run.client, path));
+  if (found === undefined) run.out.warn("could not list the instances before the write");
+  return found?.instances.map(({ id }) => id) ?? [];
+}
+
+type WriteDetails = { readonly ids?: readonly string[]; readonly isCreated?: boolean; readonly text?: string };
+
 /**
  * Prints the result of a write. With `--wait`, it also waits for the instances.
  *
@@ -44,15 +54,23 @@ export async function finishWrite(
   command: Command,
   watcher: ConfigWatcher<string>,
   written: ConfigVersion<string>,
-  text = `${safeLine(watcher.path)} now has version ${written.version}`,
+  { ids = [], isCreated = false, text = `${safeLine(watcher.path)} now has version ${written.version}` }: WriteDetails,
 ): Promise<void> {
-  const [{ out }, { path }, { wait }] = [run, watcher, command.opts<{ wait?: number }>()];
+  const [{ out }, { path }] = [run, watcher];
+  const { wait, minInstances = 0 } = command.opts<{ wait?: number; minInstances?: number }>();
   if (wait === undefined) return out.applied(versionJson(path, written), () => out.line(text));
   if (!out.isJson) out.line(text);
   const subject = `version ${written.version}`;
-  const waiting = out.progress("waiting for the instances", awaitInstances(run, path, written, wait));
+  const seen = new Set(ids);
+  let gone: string[] = [];
+  const polling = awaitInstances(run, path, written, wait, minInstances, (current) => {
+    for (const id of current) seen.add(id);
+    gone = [...seen].filter((id) => !current.has(id));
+  });
+  const waiting = out.progress("waiting for the instances", polling);
   const outcome = await waiting.catch(() => ({ state: "unknown", instances: [] }));
-  out.applied({ ...versionJson(path, written), ...outcome }, () => {});
+  if (gone.length > 0) out.warn(`stopped reporting during the wait: ${safeLine(list(gone))}`);
+  out.applied({ ...versionJson(path, written), ...outcome, gone }, () => {});
   const { state, instances } = await waiting.catch((error: unknown) => {
     throw withProgress(run, error, `${subject} is stored`);
   });
@@ -61,7 +79,11 @@ export async function finishWrite(
   if (state === "applied") return out.isJson ? undefined : out.note(`${subject} is applied by ${safeLine(names)}`);
   if (state === "replaced") throw new CommandError(`another change has replaced ${subject}`, ExitStatus.conflict);
   const but = `${subject} is stored, but`;
-  if (state === "unreported") throw new CommandError(`${but} ${noReports(path)}`, ExitStatus.noNode);
+  if (seen.size === 0 && isCreated) out.warn(`${safeLine(path)} did not exist before, so the path may be mistyped`);
+  if (state === "unreported")
+    throw new CommandError(`${but} ${seen.size > 0 ? "all instances are gone" : noReports(path)}`, ExitStatus.noNode);
+  if (state === "behind" && some.length === 0)
+    throw new CommandError(`${but} only ${instances.length} of ${minInstances} instances report`, ExitStatus.timeout);
   if (state === "behind") throw new CommandError(`${but} not yet applied by ${names}`, ExitStatus.timeout);
   // The version before this one may be invalid too, and a recreated znode repeats version numbers.
   const kept = (await optionalRead(run, (options) => watcher.history(options))) ?? [];
@@ -76,14 +98,15 @@ export async function finishWrite(
 }
 
 async function awaitInstances(
-  { client, out, signal }: Connected,
+  { client, signal }: Connected,
   path: string,
   written: ConfigVersion<string>,
   waitMs: number,
+  minInstances: number,
+  onPoll: (ids: ReadonlySet<string>) => void,
 ): Promise<{ state: ConfigInstance["state"] | "replaced" | "unreported"; instances: ConfigInstance[] }> {
   const endsAt = timers.performance.now() + waitMs;
   const read = instanceReader(client, path);
-  const ids = new Set<string>();
   // If the reports had no directory before the write, the first report does not mean that all instances have reported.
   const directory = await client.exists(reportsPathOf(path), { signal, timeoutMs: waitMs + 2_000 });
   if (directory === undefined || directory.czxid > written.mzxid) await pause(Math.min(waitMs, 2_500), signal);
@@ -91,13 +114,10 @@ async function awaitInstances(
     const leftMs = Math.max(0, endsAt - timers.performance.now());
     const { mzxid, instances } = await read({ signal, timeoutMs: Math.ceil(leftMs) + 2_000 });
     const worst = (["rejected", "behind", "applied"] as const).find((one) => instances.some((it) => it.state === one));
-    const state = mzxid === written.mzxid ? (worst ?? "unreported") : "replaced";
-    if (state !== "behind" || leftMs === 0) {
-      for (const { id } of instances) ids.delete(id);
-      if (ids.size > 0) out.warn(`stopped reporting during the wait: ${safeLine(list([...ids]))}`);
-      return { state, instances };
-    }
-    for (const { id } of instances) ids.add(id);
+    const isShort = worst !== "rejected" && instances.length < minInstances;
+    const state = mzxid !== written.mzxid ? "replaced" : isShort ? "behind" : (worst ?? "unreported");
+    onPoll(new Set(instances.map(({ id }) => id)));
+    if (state !== "behind" || leftMs === 0) return { state, instances };
     await pause(Math.min(leftMs, 250 + instances.length), signal);
   }
 }

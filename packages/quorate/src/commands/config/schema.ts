@@ -1,11 +1,14 @@
 import { existsSync } from "node:fs";
 import { pathToFileURL } from "node:url";
+import { isDeepStrictEqual } from "node:util";
 import { codecNamed } from "@quorate/config";
-import { formatInvalid, type LoadedCodec, pause, type Schema } from "@quorate/core/internal";
+import { formatInvalid, isPlainObject, type LoadedCodec, pause, type Schema } from "@quorate/core/internal";
 import { Format } from "@quorate/core/recipe";
 import { type ConfigWrite, formatOfWrite } from "@quorate/inspector/parts";
 import { codeOf, ExitStatus, UsageError, userCode } from "../../cli/exit-status.ts";
 import { messageOf } from "../../cli/output.ts";
+import type { Run } from "../../cli/run.ts";
+import { safeLine } from "../../cli/safe-text.ts";
 
 type Module = { readonly default?: Module } & Partial<Schema>;
 
@@ -13,7 +16,7 @@ type Module = { readonly default?: Module } & Partial<Schema>;
 type Validator = (write: ConfigWrite, what: string) => Promise<void>;
 
 /** Runs the module, whose default export is the schema. @throws UsageError */
-export async function loadSchema(file: string | undefined, signal: AbortSignal): Promise<Validator | undefined> {
+export async function loadSchema(file: string | undefined, { out, signal }: Run): Promise<Validator | undefined> {
   if (file === undefined) return undefined;
   if (!existsSync(file)) throw new UsageError(`the schema ${file} does not exist`);
   const load = (): Promise<Module> => import(pathToFileURL(file).href);
@@ -30,7 +33,36 @@ export async function loadSchema(file: string | undefined, signal: AbortSignal):
     const result = await runUserCode(async () => format.read(Buffer.from(write.text)), signal);
     if (result.kind === "missing") throw new UsageError(`${what} is empty, which readers treat as missing`);
     if (result.kind === "invalid") throw new UsageError(formatInvalid(`${what} is invalid`, result));
+    const ignored = await runUserCode(() => ignoredKeys(format, write.text, result.value), signal);
+    if (ignored.length > 0) out.warn(safeLine(`the schema ignores these keys of ${what}: ${ignored.join(", ")}`));
   };
+}
+
+/** Each suspect costs a validation. */
+const maxSuspects = 50;
+
+/** The keys that the schema's output lacks, and without which it is the same: a transform may only have renamed one. */
+async function ignoredKeys(format: Format<unknown>, text: string, value: unknown): Promise<string[]> {
+  const decoded = await format.decode(Buffer.from(text));
+  if (decoded.kind !== "value") return [];
+  const isParent = (item: unknown): item is Record<string, unknown> =>
+    typeof item === "object" && item !== null && (isPlainObject(item) || Array.isArray(item));
+  const ignored: string[] = [];
+  let suspects = 0;
+  const visit = async (input: unknown, output: unknown, prefix: string): Promise<void> => {
+    if (!isParent(input) || !isParent(output)) return;
+    for (const [key, item] of Object.entries(input)) {
+      if (Object.hasOwn(output, key)) await visit(item, output[key], `${prefix}${key}.`);
+      else if (!Array.isArray(input) && suspects++ < maxSuspects) {
+        delete input[key];
+        const without = await format.validate(decoded.value);
+        input[key] = item;
+        if (without.kind === "value" && isDeepStrictEqual(without.value, value)) ignored.push(prefix + key);
+      }
+    }
+  };
+  await visit(decoded.value, value, "");
+  return ignored;
 }
 
 /** Ends on Ctrl-C or a timeout. Meanwhile stdout goes to stderr, so that a module's log does not corrupt the result. */

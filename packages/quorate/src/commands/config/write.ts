@@ -1,8 +1,8 @@
-import { createReadStream } from "node:fs";
+import { createReadStream, existsSync } from "node:fs";
 import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { formatOfName } from "@quorate/inspector/parts";
+import { formatOfName, formatOfWrite } from "@quorate/inspector/parts";
 import { type Command, Option } from "commander";
 import { awaitWrite, runConnected, serverCommand, setAction, setConnectedAction } from "../../cli/command.ts";
 import type { ConnectionOptions } from "../../cli/connection.ts";
@@ -13,7 +13,7 @@ import { parseCount, parseDuration } from "../../cli/option-values.ts";
 import { checkRecipePath } from "../../cli/recipe-path.ts";
 import { safeLine } from "../../cli/safe-text.ts";
 import { spawnEditor } from "../../cli/spawn.ts";
-import { finishWrite } from "./rollout.ts";
+import { finishWrite, reportingIds } from "./rollout.ts";
 import { loadSchema } from "./schema.ts";
 import { addConfigOptions, type ConfigOptions, openConfig, requireConfigOrHistory } from "./store.ts";
 import { assertWritable, detectFormat, fallbackFormat, restoringWrite } from "./validation.ts";
@@ -24,14 +24,23 @@ function addWriteOptions(command: Command): Command {
   const wait = new Option("--wait [duration]", "wait until every reporting instance has applied the version");
   return addConfigOptions(command)
     .option("--schema <file>", "validate with the Standard Schema that this module exports as its default")
-    .addOption(wait.preset("1m").argParser(parseDuration));
+    .option("--min-instances <count>", "with --wait, require at least this many instances", parseCount)
+    .addOption(wait.preset("1m").argParser(parseDuration))
+    .hook("preAction", () => {
+      if ("minInstances" in command.opts() && !("wait" in command.opts()))
+        command.error("--min-instances requires --wait");
+    });
 }
 
 interface Options extends WriteOptions, ConnectionOptions {
   readonly dryRun?: true;
   readonly file?: string;
+  readonly ifChanged?: true;
   readonly version?: number;
 }
+
+/** The client's default, which the command always uses. */
+const maxRequestBytes = 1_048_575;
 
 export function setConfig(): Command {
   const dryRun = new Option("--dry-run", "only validate the text, without connecting to a server");
@@ -56,11 +65,12 @@ export function setConfig(): Command {
       addWriteOptions(own)
         .addOption(dryRun.conflicts(["wait", "version", "keep", "author"]))
         .option("-f, --file <file>", "read the text from a file; - for stdin")
+        .addOption(new Option("--if-changed", "write nothing if this text is already stored").conflicts("version"))
         .option("--version <number>", "write only if the current version matches", parseCount),
   );
   return setAction<[string, string?], Options>(command, async (run, [path, argument], options) => {
     const { out, signal } = run;
-    const assertValid = await loadSchema(options.schema, signal);
+    const assertValid = await loadSchema(options.schema, run);
     const { file, version, format } = options;
     const data = await inputData(out, argument, file === undefined ? {} : { file });
     const text = decodeText(Buffer.from(data ?? ""), "the text");
@@ -70,10 +80,15 @@ export function setConfig(): Command {
     const what = file === undefined || file === "-" ? "the text" : `the file ${file}`;
     const validate = async (stored: string): Promise<void> => {
       const write = { path, stored, text, format, declared, fallback };
+      // A file's name is valid YAML and valid properties, so it would replace the whole document.
+      if (argument !== undefined && formatOfWrite(write) !== "text" && isFileName(argument))
+        throw new UsageError("the text looks like a file name; use --file to read it, or --format text to store it");
       await assertWritable(out, write, what);
       await assertValid?.(write, what);
     };
     if (options.dryRun === true) {
+      if (Buffer.byteLength(text) > maxRequestBytes)
+        throw new UsageError(`${what} exceeds the size limit of ${maxRequestBytes} bytes (jute.maxbuffer)`);
       await validate("");
       const verdict = assertValid === undefined ? "has valid syntax" : "is valid";
       return out.result({ path, valid: true }, () => out.line(`${safeLine(what)} ${verdict}; nothing was written`));
@@ -83,10 +98,21 @@ export function setConfig(): Command {
       await checkRecipePath(client, path, "config", { signal });
       await using watcher = await openConfig(client, path, options, { signal, fallback: "", isLenient: true });
       await validate(watcher.value);
+      // checkRecipePath() has synced with the quorum, so this is not the old version of a lagging server.
+      const current = watcher.version;
+      if (options.ifChanged === true && current.source === "server" && current.value === text)
+        return await finishWrite(connected, command, watcher, current, { text: "unchanged" });
+      const ids = await reportingIds(connected, command, path);
       const written = await awaitWrite(watcher.set(text, { signal, version }), "whether it was written");
-      await finishWrite(connected, command, watcher, written);
+      await finishWrite(connected, command, watcher, written, { ids, isCreated: written.version === 0 });
     });
   });
+}
+
+function isFileName(text: string): boolean {
+  if (text === "-" || (/[./][a-z]/i.test(text) && existsSync(text))) return true;
+  // One word without a key's separator, except in a Windows drive.
+  return /^(?:[a-z]:(?=[\\/]))?[^\s:=]+$/i.test(text) && formatOfName(text) !== undefined;
 }
 
 export function editConfig(): Command {
@@ -106,7 +132,7 @@ export function editConfig(): Command {
   );
   return setConnectedAction<[string], WriteOptions>(command, async (run, [path], options) => {
     const { client, out, signal } = run;
-    const assertValid = await loadSchema(options.schema, signal);
+    const assertValid = await loadSchema(options.schema, run);
     await checkRecipePath(client, path, "config", { signal });
     decodeText((await client.get(path, { signal })).data ?? new Uint8Array(), "the text");
     await using watcher = await openConfig(client, path, options, { signal, fallback: "", isLenient: true });
@@ -117,6 +143,7 @@ export function editConfig(): Command {
     const fallback = format ?? detectFormat(path, before);
     const file = await editedFile(before, fallback === "text" ? "txt" : fallback);
     let written: typeof version | undefined;
+    let ids: string[] = [];
     try {
       // Ctrl-C belongs to the editor while it is open.
       await run.interrupt.ignoring("SIGINT", out.withoutProgress(edit(file.path)));
@@ -125,6 +152,7 @@ export function editConfig(): Command {
         const write = { path, stored: before, text, format, fallback };
         await assertWritable(out, write);
         await assertValid?.(write, "the text");
+        ids = await reportingIds(run, command, path);
         written = await awaitWrite(watcher.set(text, { version, signal }), "whether it was written");
       }
       await file.remove().catch(() => out.warn(`could not delete ${file.path}`));
@@ -133,10 +161,10 @@ export function editConfig(): Command {
       else await file.remove();
       throw error;
     }
-    if (written !== undefined) return await finishWrite(run, command, watcher, written);
+    if (written !== undefined) return await finishWrite(run, command, watcher, written, { ids });
     const current = watcher.version;
     await assertValid?.({ path, stored: current.value, text: current.value, format, fallback }, "the unchanged text");
-    await finishWrite(run, command, watcher, current, "unchanged");
+    await finishWrite(run, command, watcher, current, { text: "unchanged" });
   });
 }
 
@@ -154,7 +182,7 @@ export function rollbackConfig(): Command {
   ).argument("<version>", "a version listed by 'config history'", parseCount);
   return setConnectedAction<[string, number], WriteOptions>(command, async (run, [path, version], options) => {
     const { client, out, signal } = run;
-    const assertValid = await loadSchema(options.schema, signal);
+    const assertValid = await loadSchema(options.schema, run);
     // A version that a lagging server does not have yet would be restored without validation.
     await client.sync(path, { signal, quorum: true });
     await requireConfigOrHistory(client, path, signal);
@@ -172,12 +200,13 @@ export function rollbackConfig(): Command {
       await assertWritable(out, write, what);
       await assertValid?.(write, what);
     }
+    const ids = await reportingIds(run, command, path);
     const written = await awaitWrite(watcher.rollback(wanted ?? version, { signal }), "whether it was restored");
     const text =
       written.mzxid === wanted?.mzxid
         ? `${safeLine(path)} already has version ${version}; nothing was written`
         : `${safeLine(path)} now has version ${written.version}, restored from version ${version}`;
-    await finishWrite(run, command, watcher, written, text);
+    await finishWrite(run, command, watcher, written, { ids, text });
   });
 }
 
