@@ -72,3 +72,68 @@ describe.skipIf(!hasChromium)("the instances of a configuration in Chromium", ()
     await eventually(async () => expect(await own.page.getByText("Inspect the parent of this znode").count()).toBe(1));
   });
 });
+
+describe.skipIf(!hasChromium)("a configuration with 200 instances in Chromium", () => {
+  const podName = (index: number): string => `checkout-service-europe-west1-7d9f8b6c5d-x${1000 + index}`;
+  const textWith = (limit: unknown): string => JSON.stringify({ limit, ports: [...Array(40).keys()] });
+  let client: Client;
+  let path: string;
+  let ui: InspectorPage;
+
+  useInspector(async (scene) => {
+    ({ client } = scene);
+    path = `${scene.path}/checkout`;
+    await client.create(path, textWith(0), { parents: true });
+    await using config = await ConfigWatcher.open(client, path, { codec: "text", history: 10 });
+    await config.set(textWith(1));
+    const reports = `${scene.path}/.history/checkout@instances`;
+    await client.create(reports);
+    await Promise.all(
+      Array.from({ length: 199 }, (_, index) => {
+        const report = { format: 1, id: podName(index), version: 0, mzxid: "1", source: "zookeeper" };
+        return client.create(`${reports}/${index}`, JSON.stringify(report), { mode: "ephemeral" });
+      }),
+    );
+    ui = await scene.open(["--allow-changes", "--path", scene.path]);
+  });
+
+  async function showAll(width: number): Promise<void> {
+    await ui.page.setViewportSize({ width, height: 720 });
+    await ui.open("Now");
+    await ui.page.getByRole("heading", { level: 1, name: /problem/ }).waitFor();
+    await ui.open("Configuration");
+    await ui.page.getByRole("button", { name: /^Show \d+ more/ }).click();
+  }
+
+  test.for([
+    { width: 1280, lines: 1 },
+    { width: 375, lines: 2 },
+  ])("the table shows a pod's whole name at $width px", async ({ width, lines }) => {
+    await showAll(width);
+    const name = ui.page.getByText(podName(0));
+    expect(await name.locator(".elided").count()).toBe(0);
+    expect((await name.boundingBox())?.height).toBeLessThan(lines * 24);
+    expect(await ui.page.evaluate("document.documentElement.scrollWidth")).toBeLessThanOrEqual(width);
+  });
+
+  test.for([1280, 375])("Save and Roll back bring the summary into view at %i px", async (width) => {
+    const expectInView = async (summary: string): Promise<void> => {
+      const box = await ui.page.getByText(summary).boundingBox();
+      expect.soft(box?.y).toBeGreaterThanOrEqual(0);
+      expect.soft(box?.y).toBeLessThan(600);
+    };
+    const schema = z.object({ limit: z.number() });
+    await using _watcher = await ConfigWatcher.open(client, path, { schema, report: { id: podName(199) } });
+    await showAll(width);
+    await ui.page.getByRole("button", { name: "Edit…" }).click();
+    await ui.page.getByRole("textbox", { name: /^Text of/ }).fill(textWith("none"));
+    await ui.confirm("Save…", "Save");
+    await ui.page.locator("ins", { hasText: '"limit": "none"' }).waitFor();
+    await expectInView("200 instances: 1 rejected");
+
+    await ui.page.getByRole("list", { name: "Versions" }).getByRole("button").last().click();
+    await ui.confirm("Roll back to version", "Roll back");
+    await ui.page.locator("del", { hasText: '"limit": "none"' }).waitFor();
+    await expectInView("200 instances: 0 rejected");
+  });
+});

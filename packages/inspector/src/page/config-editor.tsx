@@ -21,10 +21,12 @@ interface EditorProps {
   readonly path: string;
   readonly newest: ConfigVersion;
   readonly close: () => void;
+  /** Called after the new version has been saved. */
+  readonly done: () => void;
 }
 
 /** Edits a configuration. The inspector validates the text before the confirmation opens, and again when it writes. */
-export function ConfigEditor({ path, newest, close }: EditorProps): JSX.Element {
+export function ConfigEditor({ path, newest, close, done }: EditorProps): JSX.Element {
   // Pin the base version, so that the servers reject this edit if another version is written in the meantime.
   const pinned = useSignal(newest);
   const base = pinned.value;
@@ -69,7 +71,10 @@ export function ConfigEditor({ path, newest, close }: EditorProps): JSX.Element 
       verb: "Save",
       change: { ...change, text: inLayoutOf(base.text, typed) },
       outcome: `Saved a new version of ${path}.`,
-      done: close,
+      done: () => {
+        close();
+        done();
+      },
       // The editor keeps the text, and its diff then shows what it would overwrite.
       review: () => (pinned.value = latest.current),
     });

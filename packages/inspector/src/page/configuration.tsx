@@ -53,6 +53,10 @@ function History({ config }: { readonly config: ConfigItem }): JSX.Element {
     versions.findIndex((one) => keyOf(one) === chosen.value),
   );
   const selected = versions[index];
+  const showOutcome = (): void => {
+    chosen.value = undefined;
+    document.querySelector(".config-instances > p")?.scrollIntoView({ block: "nearest" });
+  };
   return (
     <section aria-labelledby="config-title">
       <h2 id="config-title">
@@ -66,7 +70,7 @@ function History({ config }: { readonly config: ConfigItem }): JSX.Element {
       <Instances config={config} />
       {failure.value !== undefined && <p class="trouble">{failure.value}</p>}
       {isEdited.value && newest !== undefined ? (
-        <ConfigEditor path={path} newest={newest} close={() => (isEdited.value = false)} />
+        <ConfigEditor path={path} newest={newest} close={() => (isEdited.value = false)} done={showOutcome} />
       ) : (
         <>
           <ul class="versions" aria-label="Versions">
@@ -99,7 +103,7 @@ function History({ config }: { readonly config: ConfigItem }): JSX.Element {
                       shown: { version: newest.version, mzxid: newest.mzxid },
                     }}
                     outcome={`Replaced version ${newest.version} of ${path} with the content of version ${selected.version}.`}
-                    done={() => (chosen.value = undefined)}
+                    done={showOutcome}
                   >
                     Roll back to version {selected.version}…
                   </ChangeButton>
@@ -130,7 +134,7 @@ function instanceRow({ id, state, version, issues }: ConfigInstanceView, index: 
   const inUse = version === -1 ? "uses the default" : `uses version ${version}`;
   return (
     <li key={index}>
-      <Name of={id} />
+      <span class="name">{escapeLine(id)}</span>
       <span class={state === "applied" ? undefined : "trouble"}>{state}</span>
       <span class="muted">{version === undefined ? "no read permission" : inUse}</span>
       <bdi class="path">{escapeLine(issues.join(", "))}</bdi>
