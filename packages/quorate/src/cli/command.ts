@@ -4,10 +4,11 @@ import type { CallOptions } from "@quorate/core/recipe";
 import { Command } from "commander";
 import { addConnectionOptions, addOutputOptions } from "./common-options.ts";
 import { type ConnectionOptions, withClient } from "./connection.ts";
-import { CommandError, ExitStatus, statusOfError } from "./exit-status.ts";
+import { CommandError, ExitStatus, statusOfError, UsageError } from "./exit-status.ts";
 import { Interrupt } from "./interrupt.ts";
 import { formatDefault, parseDuration } from "./option-values.ts";
 import { messageOf, Output } from "./output.ts";
+import { looksLikeData, redact } from "./redact.ts";
 import type { CommonOptions, Run } from "./run.ts";
 
 /** The exit status. `undefined` means success. */
@@ -55,7 +56,7 @@ export function setAction<Args extends readonly unknown[], Options extends objec
   return command.action(async () => {
     const options = command.opts<Options & CommonOptions>();
     const args = command.processedArgs as unknown as Args;
-    process.exitCode = await execute(options, async (run) => {
+    process.exitCode = await execute(args, options, async (run) => {
       // Reject invalid paths before connecting.
       await checkPaths(command);
       return action(run, args, options);
@@ -94,6 +95,8 @@ async function checkPaths({ registeredArguments, processedArgs }: Command): Prom
   for (const [index, argument] of registeredArguments.entries()) {
     const value: unknown = processedArgs[index];
     if (argument.name() !== "path" || typeof value !== "string") continue;
+    if (looksLikeData(value) && /^[^/]|[\r\n]/.test(value))
+      throw new UsageError("path must be a znode's path, but looks like a document or secret");
     const { validatePath } = await import("@quorate/core/internal");
     validatePath(value, argument.name());
   }
@@ -111,9 +114,19 @@ function isLocalRefusal(error: unknown): boolean {
   return isLocal && attempts.every(({ cause }) => (cause as { code?: string }).code === "ECONNREFUSED");
 }
 
+/** Includes the usage errors that `lock` and `lead` wrap to change their status. */
+function isUsageError(error: unknown): boolean {
+  if (!(error instanceof CommandError)) return statusOfError(error) === ExitStatus.usage;
+  return error.status === ExitStatus.usage || isUsageError(error.cause);
+}
+
 const noServerHint = "no server is listening there; start one with 'quorate dev', or use --connect";
 
-async function execute(options: CommonOptions, action: (run: Run) => ActionResult): Promise<number> {
+async function execute(
+  args: readonly unknown[],
+  options: CommonOptions,
+  action: (run: Run) => ActionResult,
+): Promise<number> {
   const out = new Output(options);
   const interrupt = new Interrupt();
   try {
@@ -122,7 +135,9 @@ async function execute(options: CommonOptions, action: (run: Run) => ActionResul
   } catch (error) {
     const isUnknown = error instanceof CommandError && error.status === ExitStatus.unknown;
     if (interrupt.status === undefined || isUnknown) {
-      out.failure(error);
+      const message = redact(messageOf(error), [...args, ...Object.values(options)].flat());
+      // The new error has no cause, whose `path` --json would print.
+      out.failure(isUsageError(error) && message !== messageOf(error) ? new UsageError(message) : error);
       if (!out.isJson && isLocalRefusal(error)) out.note(noServerHint);
     }
     if (interrupt.status !== undefined) return interrupt.status;

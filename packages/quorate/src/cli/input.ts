@@ -2,6 +2,7 @@ import { createReadStream } from "node:fs";
 import { enclosingShell } from "./enclosing-shell.ts";
 import { UsageError } from "./exit-status.ts";
 import type { Output } from "./output.ts";
+import { looksLikeData } from "./redact.ts";
 
 export interface NamedBytes {
   /** For messages, such as `the key /etc/tls/key.pem`. */
@@ -25,6 +26,7 @@ export async function readNamedFile(path: string, what: string, limit?: InputLim
     return await readUpTo(createReadStream(path), `${what} ${path}`, limit);
   } catch (error) {
     if (error instanceof UsageError) throw error;
+    if (looksLikeData(path)) throw new UsageError(`cannot read ${what}: its file name looks like a file's content`);
     const { code } = error as NodeJS.ErrnoException;
     throw new UsageError(`cannot read ${what} ${path}: ${code ?? "failed"}`, { cause: error });
   }

@@ -71,12 +71,12 @@ function hasPrivateKey(pem: string): boolean {
   return /-----BEGIN [A-Z0-9 ]*PRIVATE KEY-----/.test(pem);
 }
 
-/** Text outside the PEM blocks may be in any encoding. */
+/** Text outside the PEM blocks may be in any encoding. OpenSSL does not accept CR line endings. */
 function pemIn(bytes: Buffer): string {
   try {
-    return utf8(bytes);
+    return utf8(bytes).replace(/\r+\n?/g, "\n");
   } catch {
-    return bytes.toString("latin1");
+    return bytes.toString("latin1").replace(/\r+\n?/g, "\n");
   }
 }
 

@@ -3,6 +3,8 @@ import { Command, CommanderError, type OutputConfiguration } from "commander";
 import { commandNameIndex, commonOptions, moveOptionsAfterCommand } from "./common-options.ts";
 import { ExitStatus, UsageError } from "./exit-status.ts";
 import { failureJson } from "./output.ts";
+import { redact } from "./redact.ts";
+import { safeText } from "./safe-text.ts";
 
 export interface CommandEntry {
   readonly name: string;
@@ -113,9 +115,17 @@ function usageErrorWriter(args: readonly string[], { registeredArguments }: Comm
     return isLineUnclear ? ": put the command to run after --" : "";
   };
   return (text, write) => {
-    const message = `${text.replace(/^error: /, "").trimEnd()}${adviceFor(text)}`;
-    write(`${isJson ? failureJson(new UsageError(message)) : `quorate: ${message}`}\n`);
+    const message = `${withoutData(text.replace(/^error: /, "").trimEnd())}${adviceFor(text)}`;
+    write(`${isJson ? failureJson(new UsageError(message)) : `quorate: ${safeText(message)}`}\n`);
   };
+}
+
+/** Commander quotes the argument that it rejects, which may be a document, or a job's option with a password. */
+function withoutData(message: string): string {
+  const quoted = /(?:argument|value|command) '(.*)'(?: is invalid| from env|$)/s.exec(message)?.[1];
+  return redact(message, [quoted])
+    .replace(/^unknown option '(--\w[\w.-]*=|-\w).+'/s, "unknown option '$1...'")
+    .replace(/^unknown option '(?!--?[\w?][\w.=-]*').*/s, "an argument starts with a dash; data must come after --");
 }
 
 function packageVersion(): string {

@@ -66,5 +66,5 @@ function reread<File extends NamedBytes | undefined>(file: File): File {
 async function passphraseOf({ tlsPassphraseFile }: TlsFileOptions): Promise<string | undefined> {
   if (tlsPassphraseFile === undefined) return process.env["QUORATE_TLS_PASSPHRASE"];
   const { readNamedText } = await import("./input-text.ts");
-  return (await readNamedText(tlsPassphraseFile, "the passphrase file")).replace(/\r?\n$/, "");
+  return (await readNamedText(tlsPassphraseFile, "the passphrase file")).replace(/[\r\n]\s*$/, "");
 }

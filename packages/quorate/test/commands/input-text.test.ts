@@ -1,5 +1,6 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { Readable } from "node:stream";
 import { gunzipSync, gzipSync } from "node:zlib";
 import { type Client, connect, creatorAcl } from "@quorate/core";
 import type { EmbeddedServer } from "@quorate/testing";
@@ -19,6 +20,7 @@ useClient((scene) => {
 
 afterEach(() => {
   vi.unstubAllEnvs();
+  vi.restoreAllMocks();
 });
 
 async function file(content: Uint8Array | string): Promise<string> {
@@ -119,4 +121,36 @@ test("config get, edit and set keep a configuration that Curator compressed in g
   await client.set("/zipped", gzipSync("4").subarray(0, 12));
   expect(await call(["config", "set", "/zipped", "5"], server)).toMatchObject({ status: 0 });
   expect(await textOf("/zipped")).toBe("5");
+});
+
+test.each(["a\rb\r\r", "a\rb\nc\n"])("queue put --lines finds two items in %j", async (text) => {
+  const args = ["queue", "put", `/lines-${count++}`, "--lines", "--format", "text", "--file", await file(text)];
+  expect((await call(args, server)).stdout).toContain("2 items");
+});
+
+function runScript(...chunks: readonly Uint8Array[]): ReturnType<typeof call> {
+  const stdin = Readable.from(chunks, { objectMode: false });
+  vi.spyOn(process, "stdin", "get").mockReturnValue(stdin as typeof process.stdin);
+  return call(["shell"], server);
+}
+
+test.each([
+  ["Latin-1", Buffer.from("create /garbled Zürich\n", "latin1")],
+  ["UTF-16", Buffer.from("\ufeffcreate /garbled x\n", "utf16le")],
+  ["UTF-16 without a byte order mark", Buffer.from("create /garbled x\n", "utf16le")],
+  ["gzip", gzipSync("create /garbled x\n")],
+])("shell rejects a script in %s", async (_form, bytes) => {
+  expect(await runScript(bytes)).toMatchObject({ status: 2, stderr: expect.stringContaining("line 1 is not UTF-8") });
+  expect(await client.exists("/garbled")).toBeUndefined();
+});
+
+test("shell accepts a byte order mark, a character in two chunks, and a comment in Latin-1", async () => {
+  const chunks = [...Buffer.from("\ufeffcreate /script Zürich")].map((byte) => Buffer.of(byte));
+  expect(await runScript(...chunks, Buffer.from(" # Zürich\r", "latin1"))).toMatchObject({ status: 0 });
+  expect(await textOf("/script")).toBe("Zürich");
+});
+
+test("shell stops at a line that exceeds the size limit", async () => {
+  const result = await runScript(Buffer.from("pwd\npwd\n#"), ...Array<Buffer>(70).fill(Buffer.alloc(65_536, "x")));
+  expect(result).toMatchObject({ status: 2, stdout: "/\n/\n", stderr: expect.stringContaining("size limit") });
 });

@@ -38,11 +38,19 @@ async function flags(as: (pem: string) => Uint8Array | string): Promise<string[]
 
 test.each<[string, (pem: string) => Uint8Array | string]>([
   ["with CRLF line endings", (pem) => pem.replaceAll("\n", "\r\n")],
+  ["with CR line endings", (pem) => pem.replaceAll("\n", "\r")],
   ["with a byte order mark", (pem) => `\ufeff${pem}`],
   ["in UTF-16", (pem) => Buffer.from(`\ufeff${pem}`, "utf16le")],
   ["after a comment in another encoding", (pem) => Buffer.from(`# Zürich\n${pem}`, "latin1")],
 ])("the TLS options accept PEM files %s", async (_how, as) => {
   expect(await call(["ls", ...(await flags(as))], server)).toMatchObject({ status: 0, stdout: "zookeeper\n" });
+});
+
+test.each(["\n\n", "\r\n \r\n", "\r"])("--tls-passphrase-file ignores a final %j, but keeps spaces", async (end) => {
+  const encoding = { type: "pkcs8", format: "pem", cipher: "aes-128-cbc", passphrase: " a b " } as const;
+  const args = await flags((pem) => (pem === trusted.client.key ? createPrivateKey(pem).export(encoding) : pem));
+  const result = await call(["ls", ...args, "--tls-passphrase-file", await file(` a b ${end}`)], server);
+  expect(result).toMatchObject({ status: 0 });
 });
 
 test("the TLS options accept DER certificates, and explain how to convert a DER key", async () => {

@@ -76,7 +76,9 @@ function itemsIn(data: Buffer, { format, lines }: Options): readonly Uint8Array[
   if (lines !== true) return [checked(text, format)];
   const items: Uint8Array[] = [];
   let number = 0;
-  for (const [, line = ""] of text.matchAll(/([^\n]*?)(?:\r?\n|$)/g)) {
+  // If the lines end in LF, a lone CR is data.
+  const linePattern = text.includes("\n") ? /([^\n]*?)(?:\r?\n|$)/g : /([^\r]*)(?:\r|$)/g;
+  for (const [, line = ""] of text.matchAll(linePattern)) {
     number++;
     if (line !== "" && items.push(checked(line, format, number)) > maxLines) {
       throw new UsageError(

@@ -1,3 +1,4 @@
+import { isUtf8 } from "node:buffer";
 import { posix } from "node:path";
 import { createInterface } from "node:readline";
 import type { Client } from "@quorate/core";
@@ -6,20 +7,23 @@ import { setAction, setConnectedAction } from "../../cli/command.ts";
 import { addOutputOptions } from "../../cli/common-options.ts";
 import { type ConnectionOptions, openClient, parseIdentities } from "../../cli/connection.ts";
 import { type ConnectContext, enclosingShell } from "../../cli/enclosing-shell.ts";
-import { codeOf, ExitStatus } from "../../cli/exit-status.ts";
+import { codeOf, ExitStatus, UsageError } from "../../cli/exit-status.ts";
 import { Output } from "../../cli/output.ts";
 import { type CommandGroup, type ProgramSpec, programFor, run } from "../../cli/program.ts";
 import type { Run } from "../../cli/run.ts";
 import { safeLine } from "../../cli/safe-text.ts";
 import { requireStat } from "../../cli/stat.ts";
 import { completions } from "./completer.ts";
-import { translateZkCli, wordsOf } from "./words.ts";
+import { scanLine, translateZkCli, wordsOf } from "./words.ts";
 
 export const sessionLost =
   "the session was lost, along with its ephemeral znodes and addauth identities; the next command opens a new session";
 
 /** Commands that are unavailable in the shell, because they do not use its connection. */
 const unavailable: ReadonlySet<string> = new Set(["shell", "demo", "dev", "ensemble"]);
+
+/** Four times what a znode holds, which leaves room for escapes. */
+const maxLineBytes = 4 * 1024 * 1024;
 
 /** Runs lines sequentially in one session. */
 export class Interpreter {
@@ -157,7 +161,15 @@ export class Interpreter {
  */
 export async function runScript({ out, signal }: Run, shell: Interpreter): Promise<number | undefined> {
   let isLost = false;
-  const lines = createInterface({ input: process.stdin, crlfDelay: Number.POSITIVE_INFINITY, signal });
+  // Latin-1 keeps each byte. Decoding as UTF-8 here would silently replace the invalid ones.
+  const input = process.stdin.setEncoding("latin1");
+  let lineBytes = 0;
+  input.on("data", (chunk: string) => {
+    lineBytes = /[\r\n]/.test(chunk) ? 0 : lineBytes + chunk.length;
+    if (lineBytes > maxLineBytes)
+      input.destroy(new UsageError(`a line exceeds the size limit of ${maxLineBytes} bytes`));
+  });
+  const lines = createInterface({ input, crlfDelay: Number.POSITIVE_INFINITY, signal });
   shell.onLost = () => {
     isLost = true;
     lines.close();
@@ -167,7 +179,11 @@ export async function runScript({ out, signal }: Run, shell: Interpreter): Promi
     for await (const line of lines) {
       if (isLost || shell.hasQuit) break;
       number++;
-      const status = await shell.execute(line);
+      const bytes = Buffer.from(line, "latin1");
+      // A comment may be in any encoding. A NUL at the start means UTF-16 without a byte order mark.
+      if (/^.?\0/.test(line) || (!isUtf8(bytes) && JSON.stringify(scanLine(bytes.toString())).includes("\ufffd")))
+        throw new UsageError(`line ${number} is not UTF-8; save the script as uncompressed UTF-8`);
+      const status = await shell.execute(bytes.toString());
       if (status === ExitStatus.ok) continue;
       out.note(`line ${number} failed with status ${status}`);
       return status;
