@@ -8,9 +8,10 @@ import { Stage } from "./stage.ts";
 const block = (heading: string, language: string): string =>
   codeBlock(`docs/recipes/config-rollout.md#${heading}`, language).code;
 
+const quorate = `"${process.execPath}" "${resolve("packages/quorate/bin/quorate.js")}"`;
+
 /** Runs each line, and expects status 0 unless its comment states another status and a key. */
 async function runLines(heading: string, cwd: string, connectString: string): Promise<string> {
-  const quorate = `"${process.execPath}" "${resolve("packages/quorate/bin/quorate.js")}"`;
   let output = "";
   for (const line of block(heading, "sh").trimEnd().split("\n")) {
     const [, status = "0", key = ""] = /# exits with (\d), and names (\w+)$/.exec(line) ?? [];
@@ -35,6 +36,7 @@ test("the commands of config-rollout.md exit with the stated statuses while its 
   await writeFile(join(directory, "schema.mjs"), block("share-the-schema", "js"));
   await writeFile(join(directory, "application.mjs"), block("share-the-schema 2", "js"));
   await writeFile(join(directory, "checkout.json"), block("validate-in-ci", "json"));
+  await writeFile(join(directory, "strict.mjs"), block("validate-in-ci", "js"));
   const stored = async (): Promise<unknown> => {
     const { data, stat } = await client.get("/config/checkout");
     return [stat.version, JSON.parse(Buffer.from(data ?? []).toString())];
@@ -48,6 +50,9 @@ test("the commands of config-rollout.md exit with the stated statuses while its 
   expect(await stored()).toEqual([0, { poolSize: 4 }]);
 
   expect(await runLines("write-and-wait", directory, server.connectString)).toMatch(/:\d+ +1 +applied/);
+  const script = block("write-and-wait 2", "sh").replace("npx quorate", quorate);
+  await using pipeline = new RunningProcess("sh", ["-ec", script], { cwd: directory, env });
+  expect(await pipeline.result).toMatchObject({ status: 0, stdout: "applied\n" });
   expect(await stored()).toEqual([1, { poolSize: 8 }]);
   await application.waitForOutput("{ poolSize: 8 }");
 

@@ -203,6 +203,10 @@ export const notRun: readonly (readonly [line: RegExp, reason: string])[] = [
   [/^(npm run|(npx )?quorate) demo$/, "20 seconds: test/command/demo.test.ts runs it"],
   [/"\$(BACKUP|DATA_DIR|LOG_DIR)\b/, "needs the files of real servers: test/faults/restore.test.ts runs it"],
   [/^npx quorate config \w+ \/config\/checkout\b/, "needs a reporting watcher: config-rollout.test.ts runs it"],
+  [
+    /^(result=\$\(npx quorate config |printf %s "\$result"|exit "\$code")/,
+    "one script: config-rollout.test.ts runs it",
+  ],
   [/^git rev-list /, "needs the full history, which a shallow clone or a source archive lacks"],
   [/^npx quorate dev$/, "listens on a fixed port: the command's tests run it on a free one"],
   [/^(npx )?quorate ensemble (up|down)$/, "three servers in containers: test/command/ensemble.test.ts runs it"],

@@ -150,3 +150,29 @@ test.each(["timeout", "Ctrl-C"])("%s ends the wait for a schema that never finis
   const expected = end === "Ctrl-C" ? { status: 130 } : { status: 2, stderr: expect.stringContaining("within 30s") };
   expect(await running.result).toMatchObject(expected);
 });
+
+test("config set rejects a file name as the text, except with --format text", async () => {
+  const advice = "use --file to read it, or --format text";
+  for (const name of ["missing.yaml", "-", "C:\\app.yml", await file("my app.conf", "")]) {
+    expectRejected(await config("set", "/app.yaml", name), advice);
+    expectRejected(await config("set", "/app.yaml", name, "--dry-run"), advice);
+    expect(await config("set", "/app", name, "--format", "text")).toMatchObject({ status: 0 });
+  }
+  expect(await client.exists("/app.yaml")).toBeUndefined();
+  expect(await config("set", "/app.yaml", "include: app.yaml")).toMatchObject({ status: 0 });
+});
+
+test("config set --dry-run accepts 520 kB and rejects 530 kB, as the write does", async () => {
+  const set = (length: number, ...args: string[]): Promise<Called> =>
+    config("set", "/app", `"${"é".repeat(length)}"`, ...args);
+  for (const args of [["--dry-run"], [], []]) expect(await set(260_000, ...args)).toMatchObject({ status: 0 });
+  expect(await set(265_000)).toMatchObject({ status: 8 });
+  expectRejected(await set(265_000, "--dry-run"), "exceeds the size limit");
+});
+
+test("config set --schema warns of ignored keys, but not of a renamed key", async () => {
+  const check = "({ old, pools }) => ({ value: { renamed: old, pools: pools.map(({ size = 1 }) => ({ size })) } })";
+  const lax = await file("lax.mjs", `export default ${schemaWith(check)}`);
+  const { status, stderr } = await config("set", "/app", '{"old":1,"pools":[{"szie":2}]}', "--schema", lax);
+  expect([status, stderr]).toEqual([0, expect.stringMatching(/ignores these keys of the text: pools\.0\.szie\n$/)]);
+});

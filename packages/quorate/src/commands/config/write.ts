@@ -39,8 +39,8 @@ interface Options extends WriteOptions, ConnectionOptions {
   readonly version?: number;
 }
 
-/** The client's default, which the command always uses. */
-const maxRequestBytes = 1_048_575;
+/** Half of the client's request size limit: a write sends the text to the znode and to its history. */
+const maxTextBytes = 524_287;
 
 export function setConfig(): Command {
   const dryRun = new Option("--dry-run", "only validate the text, without connecting to a server");
@@ -87,8 +87,8 @@ export function setConfig(): Command {
       await assertValid?.(write, what);
     };
     if (options.dryRun === true) {
-      if (Buffer.byteLength(text) > maxRequestBytes)
-        throw new UsageError(`${what} exceeds the size limit of ${maxRequestBytes} bytes (jute.maxbuffer)`);
+      if (Buffer.byteLength(text) > maxTextBytes)
+        throw new UsageError(`${what} exceeds the size limit of ${maxTextBytes} bytes (half of a request)`);
       await validate("");
       const verdict = assertValid === undefined ? "has valid syntax" : "is valid";
       return out.result({ path, valid: true }, () => out.line(`${safeLine(what)} ${verdict}; nothing was written`));
