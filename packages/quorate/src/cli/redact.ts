@@ -1,6 +1,6 @@
-/** Several lines, PEM (also in base64), DER in base64, a credential, JSON, or a line of YAML, TOML or properties. */
+/** Several lines, PEM (also in base64), other base64, a credential, JSON, or a line of YAML, TOML or properties. */
 const dataPattern =
-  /[\r\n]\s*\S|-----BEGIN|^LS0tLS1|^M[\w+/=]{63,}$|^(?:digest|sasl):.*:.|^\s*[{[].*["=]|^\s*\{.*:|^\w[\w.-]*(?: *=|: )./;
+  /[\r\n]\s*\S|-----BEGIN|^LS0tLS1|^[\w+/=]{160,}$|^(?:M|eyJ)[\w+/=]{63,}$|^(?:digest|sasl):.*:.|^\s*[{[].*["=]|^\s*\{.*:|^\w[\w.-]*(?: *=|: )./;
 
 /** Guesses whether a value is a document or a secret. A wrong guess must change only the text of an error. */
 export function looksLikeData(value: string): boolean {

@@ -176,3 +176,19 @@ test("config set --schema warns of ignored keys, but not of a renamed key", asyn
   const { status, stderr } = await config("set", "/app", '{"old":1,"pools":[{"szie":2}]}', "--schema", lax);
   expect([status, stderr]).toEqual([0, expect.stringMatching(/ignores these keys of the text: pools\.0\.szie\n$/)]);
 });
+
+test.for([
+  ["/motd.txt", "motd.txt"],
+  ["/motd.txt", "-"],
+  ["/app.yaml", "conf/app.yaml.tpl"],
+  ["/app.yaml", "app.yaml\r"],
+])("config set %s rejects the text %j as a file name", async (args) => {
+  expectRejected(await config("set", ...args), "looks like a file name");
+});
+
+test("config set --schema warns of an ignored key despite a random default, and hides a token above it", async () => {
+  const check = "() => ({ value: { id: Math.random(), apiKeys: { sk_live_4f9a: {} } } })";
+  const random = await file("random.mjs", `export default ${schemaWith(check)}`);
+  const { stderr } = await config("set", "/app", '{"apiKeys":{"sk_live_4f9a":{"note":1}}}', "--schema", random);
+  expect(stderr).toMatch(/: apiKeys\.\*\.note\n$/);
+});

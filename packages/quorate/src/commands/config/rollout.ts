@@ -61,11 +61,11 @@ export async function finishWrite(
   if (wait === undefined) return out.applied(versionJson(path, written), () => out.line(text));
   if (!out.isJson) out.line(text);
   const subject = `version ${written.version}`;
-  const seen = new Set(ids);
+  const seen = countsOf(ids);
   let gone: string[] = [];
   const polling = awaitInstances(run, path, written, wait, minInstances, (current) => {
-    for (const id of current) seen.add(id);
-    gone = [...seen].filter((id) => !current.has(id));
+    for (const [id, count] of current) seen.set(id, Math.max(count, seen.get(id) ?? 0));
+    gone = [...seen].filter(([id, count]) => (current.get(id) ?? 0) < count).map(([id]) => id);
   });
   const waiting = out.progress("waiting for the instances", polling);
   const outcome = await waiting.catch(() => ({ state: "unknown", instances: [] }));
@@ -97,13 +97,18 @@ export async function finishWrite(
   throw new CommandError(message, ExitStatus.no);
 }
 
+/** Instances can share an id. */
+function countsOf(ids: readonly string[]): Map<string, number> {
+  return ids.reduce((counts, id) => counts.set(id, (counts.get(id) ?? 0) + 1), new Map<string, number>());
+}
+
 async function awaitInstances(
   { client, signal }: Connected,
   path: string,
   written: ConfigVersion<string>,
   waitMs: number,
   minInstances: number,
-  onPoll: (ids: ReadonlySet<string>) => void,
+  onPoll: (counts: ReadonlyMap<string, number>) => void,
 ): Promise<{ state: ConfigInstance["state"] | "replaced" | "unreported"; instances: ConfigInstance[] }> {
   const endsAt = timers.performance.now() + waitMs;
   const read = instanceReader(client, path);
@@ -116,7 +121,7 @@ async function awaitInstances(
     const worst = (["rejected", "behind", "applied"] as const).find((one) => instances.some((it) => it.state === one));
     const isShort = worst !== "rejected" && instances.length < minInstances;
     const state = mzxid !== written.mzxid ? "replaced" : isShort ? "behind" : (worst ?? "unreported");
-    onPoll(new Set(instances.map(({ id }) => id)));
+    onPoll(countsOf(instances.map(({ id }) => id)));
     if (state !== "behind" || leftMs === 0) return { state, instances };
     await pause(Math.min(leftMs, 250 + instances.length), signal);
   }

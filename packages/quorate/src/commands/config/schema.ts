@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { pathToFileURL } from "node:url";
 import { isDeepStrictEqual } from "node:util";
 import { codecNamed } from "@quorate/config";
-import { formatInvalid, isPlainObject, type LoadedCodec, pause, type Schema } from "@quorate/core/internal";
+import { formatInvalid, isPlainObject, type LoadedCodec, pause, type Schema, timers } from "@quorate/core/internal";
 import { Format } from "@quorate/core/recipe";
 import { type ConfigWrite, formatOfWrite } from "@quorate/inspector/parts";
 import { codeOf, ExitStatus, UsageError, userCode } from "../../cli/exit-status.ts";
@@ -38,8 +38,11 @@ export async function loadSchema(file: string | undefined, { out, signal }: Run)
   };
 }
 
-/** Each suspect costs a validation. */
-const maxSuspects = 50;
+/** Each suspect costs a validation, which can be slow. */
+const [maxSuspects, maxSuspectsMs] = [50, 5_000];
+
+/** The key of a record can be a token, and the warning appears in the log of every run. */
+const tokenPattern = /^(?=.*\d).{10,}|^.{24,}/;
 
 /** The keys that the schema's output lacks, and without which it is the same: a transform may only have renamed one. */
 async function ignoredKeys(format: Format<unknown>, text: string, value: unknown): Promise<string[]> {
@@ -49,15 +52,22 @@ async function ignoredKeys(format: Format<unknown>, text: string, value: unknown
     typeof item === "object" && item !== null && (isPlainObject(item) || Array.isArray(item));
   const ignored: string[] = [];
   let suspects = 0;
+  const deadline = timers.performance.now() + maxSuspectsMs;
+  const isAccepted = async (mustBeSame: boolean): Promise<boolean> => {
+    const result = await format.validate(decoded.value);
+    return result.kind === "value" && (!mustBeSame || isDeepStrictEqual(result.value, value));
+  };
+  // A random default makes every output differ.
+  let isRepeatable: boolean | undefined;
   const visit = async (input: unknown, output: unknown, prefix: string): Promise<void> => {
     if (!isParent(input) || !isParent(output)) return;
     for (const [key, item] of Object.entries(input)) {
-      if (Object.hasOwn(output, key)) await visit(item, output[key], `${prefix}${key}.`);
-      else if (!Array.isArray(input) && suspects++ < maxSuspects) {
+      if (Object.hasOwn(output, key)) await visit(item, output[key], `${prefix}${tokenPattern.test(key) ? "*" : key}.`);
+      else if (!Array.isArray(input) && suspects++ < maxSuspects && timers.performance.now() < deadline) {
+        isRepeatable ??= await isAccepted(true);
         delete input[key];
-        const without = await format.validate(decoded.value);
+        if (await isAccepted(isRepeatable)) ignored.push(prefix + key);
         input[key] = item;
-        if (without.kind === "value" && isDeepStrictEqual(without.value, value)) ignored.push(prefix + key);
       }
     }
   };

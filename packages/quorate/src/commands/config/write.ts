@@ -1,7 +1,7 @@
 import { createReadStream, existsSync } from "node:fs";
 import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { formatOfName, formatOfWrite } from "@quorate/inspector/parts";
 import { type Command, Option } from "commander";
 import { awaitWrite, runConnected, serverCommand, setAction, setConnectedAction } from "../../cli/command.ts";
@@ -81,7 +81,7 @@ export function setConfig(): Command {
     const validate = async (stored: string): Promise<void> => {
       const write = { path, stored, text, format, declared, fallback };
       // A file's name is valid YAML and valid properties, so it would replace the whole document.
-      if (argument !== undefined && formatOfWrite(write) !== "text" && isFileName(argument))
+      if (argument !== undefined && format !== "text" && isFileName(argument.trim(), write))
         throw new UsageError("the text looks like a file name; use --file to read it, or --format text to store it");
       await assertWritable(out, write, what);
       await assertValid?.(write, what);
@@ -109,10 +109,14 @@ export function setConfig(): Command {
   });
 }
 
-function isFileName(text: string): boolean {
-  if (text === "-" || (/[./][a-z]/i.test(text) && existsSync(text))) return true;
+function isFileName(text: string, write: Parameters<typeof formatOfWrite>[0]): boolean {
+  if (text === "-") return true;
+  // A plain text may well be the path of another file.
+  if (formatOfWrite(write) === "text") return /\.[a-z]+$/i.test(text) && basename(text) === basename(write.path);
+  if (/[a-z]/i.test(text) && existsSync(text)) return true;
   // One word without a key's separator, except in a Windows drive.
-  return /^(?:[a-z]:(?=[\\/]))?[^\s:=]+$/i.test(text) && formatOfName(text) !== undefined;
+  const isWord = /^(?:[a-z]:(?=[\\/]))?[^\s:=]+$/i.test(text);
+  return isWord && (formatOfName(text) !== undefined || /\.(?:conf|cfg|env|ini|te?m?pl)$/i.test(text));
 }
 
 export function editConfig(): Command {
