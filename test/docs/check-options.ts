@@ -11,7 +11,7 @@ const nestedTables = [
   "core/src/retry/backoff.ts backoffNames",
   "core/src/retry/retry-policy.ts retryOptions",
   "core/src/wire/wire-driver.ts driverOptions",
-  "core/src/znode/acl.ts digestAclNames",
+  "core/src/znode/acl.ts digestAclOptionNames",
   "kerberos/src/options.ts optionNames",
   "registry/src/balancing/ejection.ts policyNames",
   "registry/src/balancing/filter.ts criteriaNames",

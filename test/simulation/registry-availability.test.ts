@@ -201,7 +201,10 @@ describe("discover() with warmUpMs", () => {
       const plain = await registry.discover("orders", { strategy });
       await add("new");
       await world.run("100ms");
-      expect(shareOf(service, "new")).toBe(shareOf(plain, "new"));
+      const ownersIn = (view: typeof plain) =>
+        Array.from({ length: 1_000 }, (_key, i) => view.pick({ key: `${i}` })?.id);
+      expect(ownersIn(service)).toEqual(ownersIn(plain));
+      expect(new Set(ownersIn(service))).toEqual(new Set(["old", "new"]));
     }),
   );
 

@@ -59,7 +59,7 @@ export class Participant {
   /** The scheduled time of the last callback that lost the lease by blocking the event loop. */
   #blockedAt: number | undefined;
   #isExhausted = false;
-  /** The start of the last pause in server time, and the monotonic time at which this process stopped waiting in it. */
+  /** The last pause: its start in server time, and when this process left it, in monotonic time. */
   #lastPause: { readonly from: number; readonly leftAt: number } | undefined;
 
   constructor(job: Job) {

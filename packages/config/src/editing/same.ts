@@ -1,5 +1,5 @@
 import { types } from "node:util";
-import { type Comparison, hasEqualState } from "../instances.ts";
+import { type Comparison, hasEqualState } from "../class-instances.ts";
 import { isRecord, isReference } from "../values.ts";
 
 export type Members = Readonly<Record<string, unknown>>;

@@ -1,5 +1,5 @@
 import { DecodedSize, sizes } from "@quorate/core/internal";
-import { hasEqualState } from "../instances.ts";
+import { hasEqualState } from "../class-instances.ts";
 import { isRecord } from "../values.ts";
 import type { TreeValue } from "./layers.ts";
 

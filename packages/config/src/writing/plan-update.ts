@@ -2,14 +2,14 @@ import { getHeapStatistics } from "node:v8";
 import { type Stat, type Znode } from "@quorate/core";
 import { DecodedSize, type EncodedValue, exceededLimit, isPlainObject, isSameBytes } from "@quorate/core/internal";
 import { TypedValue } from "@quorate/core/recipe";
+import { hasEqualState } from "../class-instances.ts";
 import { edited, yieldIfLarge } from "../editing/edited.ts";
 import { EditError, UnknownFormError } from "../editing/errors.ts";
 import { mergedDocument } from "../editing/inference/merge.ts";
-import { noSource, type Source, sourceOf } from "../editing/inference/sources.ts";
+import { type DraftPart, noPart, partOf } from "../editing/inference/sources.ts";
 import { isSame } from "../editing/same.ts";
 import type { Syntax } from "../editing/syntax.ts";
 import { ConfigInvalidError } from "../errors.ts";
-import { hasEqualState } from "../instances.ts";
 import { copyOf, instancesIn, isShared, treeOf } from "../values.ts";
 
 /** A value that was written, or that was stored already. */
@@ -109,8 +109,8 @@ async function planInPlace<Value>(base: Base<Value>, syntax: Syntax): Promise<Pl
   const before = await typed.format.decode(data, new DecodedSize(Math.floor(getHeapStatistics().heap_size_limit / 32)));
   await yieldIfLarge(data);
   const stored = before.kind === "value" ? before.value : undefined;
-  const [draft, byDraft] = [treeOf(source), new Map<unknown, Source>()];
-  const root = before.kind === "invalid" ? noSource : sourceOf({ stored, output: value }, draft, byDraft);
+  const [draft, byDraft] = [treeOf(source), new Map<unknown, DraftPart>()];
+  const root = before.kind === "invalid" ? noPart : partOf({ stored, output: value }, draft, byDraft);
   const next = await changed(draft);
   if (kept !== undefined && hasEqualState(next, value, "draft")) return kept;
   if (before.kind === "invalid") throw typed.invalidError(uneditable, { ...before, reason: "unencodable" }, op);

@@ -1,9 +1,9 @@
 import { type Schema } from "@quorate/core/internal";
 import { TypedValue } from "@quorate/core/recipe";
+import { ConfigFormat } from "../../src/class-instances.ts";
 import type { CodecName } from "../../src/codecs.ts";
 import { loadCodec } from "../../src/codecs.ts";
 import { ConfigInvalidError } from "../../src/errors.ts";
-import { ConfigFormat } from "../../src/instances.ts";
 import { planEdit, planUpdate } from "../../src/writing/plan-update.ts";
 
 // oxlint-disable-next-line typescript/no-explicit-any -- the tests mutate documents of any shape

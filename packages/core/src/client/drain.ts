@@ -60,7 +60,7 @@ export class Drain {
   readonly #running = new Set<{ readonly name: string }>();
   /** Each pending `drain()` call checks whether it can resolve. */
   readonly #checks = new Set<() => void>();
-  /** The jobs that began the drain. A job that drains a client of its own means to stop that client's loops. */
+  /** The jobs that called `drain()`. If they belong to another client, they do not protect this client's loops. */
   #callers: readonly RunningJob[] = [];
   #startedAt = 0;
   #hadRegistration = false;

@@ -23,12 +23,12 @@ export function splitDetails(details: object = {}): SplitDetails {
   return { key, error, others };
 }
 
-/** The error of a log call and its causes, to follow the message. Empty if the message already has that text. */
+/** The error of a log call and its causes, to follow the message. Omits the text that the message already has. */
 export function formatReason(message: string, details: object | undefined): string {
   const { key, error } = splitDetails(details);
   if (key === undefined) return "";
-  const reason = describeError(error, maxPartLength);
-  return message === reason || message.endsWith(`: ${reason}`) ? "" : escapeControls(`: ${reason}`);
+  const reason = `: ${describeError(error, maxPartLength)}`;
+  return `: ${message}`.endsWith(reason) ? "" : escapeControls(reason.replace(`: ${message} (`, " ("));
 }
 
 /** The message, the error with its causes, and the other details, in one line of bounded length. */

@@ -66,7 +66,7 @@ export class ClosedError extends OutcomeError {
 
 /**
  * The call did not finish within `timeoutMs`. If the client had no connection at that moment, `cause` is a
- * ConnectionLossError. A client notices a server that has gone silent only after two thirds of the session timeout.
+ * ConnectionLossError. A client notices a silent server only when a response is overdue: by default, after 3.8 s.
  */
 export class TimeoutError extends OutcomeError {
   static override readonly name: string = "TimeoutError";

@@ -24,7 +24,7 @@ export interface DigestAclOptions {
   readonly algorithm?: string | undefined;
 }
 
-const digestAclNames: OptionNames<DigestAclOptions> = defineOptions({ algorithm: true });
+const digestAclOptionNames: OptionNames<DigestAclOptions> = defineOptions({ algorithm: true });
 
 /**
  * Creates an ACL entry for a user of the `digest` scheme. The entry contains a hash of the password.
@@ -37,7 +37,7 @@ export function digestAcl(
   perms: number = Permission.all,
   options: DigestAclOptions = {},
 ): Acl {
-  checkOptions(options, digestAclNames, { op: "digestAcl" });
+  checkOptions(options, digestAclOptionNames, { op: "digestAcl" });
   return { perms, id: { scheme: "digest", id: credentialDigest(`${username}:${password}`, options.algorithm) } };
 }
 

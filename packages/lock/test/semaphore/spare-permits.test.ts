@@ -152,7 +152,7 @@ describe("acquire() behind another client's waiter", () => {
   it.each([
     ["a larger request", `_c_x-of9-${"f".repeat(16)}-2-lock-`],
     ["a waiter with another limit", `_c_x-of99-${"f".repeat(16)}-1-lock-`],
-    ["a waiter of 874d2779", `_c_x-${"f".repeat(16)}-1-lock-`],
+    ["a waiter that states no limit", `_c_x-${"f".repeat(16)}-1-lock-`],
     ["a waiter of Curator", "_c_x-lock-"],
     ["a waiter that states only a limit", "_c_x-of9-lock-"],
   ])("waits until %s has left, and then passes the others", async (_, name) => {

@@ -74,9 +74,10 @@ function skipStoredHistories(steps: readonly ImportStep[], byPath: ReadonlyMap<s
       return differs(step) && step.node.data?.startsWith('{"format":1,"versions":[{"entry"') === true;
     return differs(step) || differs(byPath.get(configOf(step.path)));
   };
-  const heads = new Set(steps.filter(isKept).map(({ path }) => path));
+  const keptHistories = new Set(steps.filter(isKept).map(({ path }) => path));
   for (const step of steps) {
-    if (step.done !== "unchanged" && (heads.has(step.path) || heads.has(parentPath(step.path)))) step.done = "skipped";
+    if (step.done !== "unchanged" && (keptHistories.has(step.path) || keptHistories.has(parentPath(step.path))))
+      step.done = "skipped";
   }
 }
 

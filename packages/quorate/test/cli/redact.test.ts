@@ -17,6 +17,7 @@ const secrets = [
   "---\npassword: 'hunter2'\n",
   "-----BEGIN PRIVATE KEY----- hunter2 -----END PRIVATE KEY-----",
   "LS0tLS1hunter2",
+  `QmFnIEF0hunter2${"A".repeat(160)}`,
   '{"password":"hunter2"}',
   "password=hunter2",
   "digest:ops:hunter2",

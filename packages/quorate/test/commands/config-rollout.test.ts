@@ -217,7 +217,8 @@ test.each([
   ["rejected", 1, ["set", path, "{}", "--wait", "--min-instances=2"]],
   ["behind", 7, ["set", path, '{"on":false}', "--wait=1ms", "--min-instances=2"]],
 ] as const)("--wait names an instance that the write ends, in the state %s (%i) of %j", async (state, status, args) => {
-  await using _ = await instance("a");
+  // In one case, a surviving instance has the same id.
+  await using _ = await instance(args[0] === "rollback" ? "crashed" : "a");
   await stuck("crashed");
   const write = ConfigWatcher.prototype[args[0]];
   vi.spyOn(ConfigWatcher.prototype, args[0]).mockImplementation(async function (

@@ -50,7 +50,8 @@ it("MemoryTransport delivers bytes in both directions, asynchronously and in ord
   expect(client.queuedBytes).toBe(2);
   await turn();
   await turn();
-  expect(events.slice(1).sort()).toEqual(["client got c", "server got a", "server got b"]);
+  expect(events.filter((event) => event.startsWith("server"))).toEqual(["server got a", "server got b"]);
+  expect(events.filter((event) => !event.startsWith("server"))).toEqual(["open", "client got c"]);
   expect(client.queuedBytes).toBe(0);
 });
 

@@ -146,6 +146,10 @@ it("checkLeaks() warns once if the shared server's whitelist lacks its four-lett
   ]);
 });
 
+it("LeakError says to close the client", () => {
+  expect(new LeakError({ sessions: [255n], watches: [], ephemerals: [] }).message).toContain("Close each client");
+});
+
 it("LeakError has no own bigint, and its JSON has the session ids in hexadecimal", () => {
   const left = [{ path: "/e", sessionId: 255n }];
   const error = new LeakError({ sessions: [255n], watches: left, ephemerals: left });

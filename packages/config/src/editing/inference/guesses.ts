@@ -8,7 +8,7 @@ import type { Path } from "../editor.ts";
 import { UnknownFormError } from "../errors.ts";
 import { member } from "../same.ts";
 import { identifiersOf, nameKeys, type Pairing, replacedItem, uniqueKeys } from "./list-items.ts";
-import { hidesData, noSource, type Source, type Update } from "./sources.ts";
+import { type DraftPart, hidesData, noPart, type Update } from "./sources.ts";
 
 const sharedObject = "is in two places, and it or the object that it replaces has stripped keys";
 
@@ -21,10 +21,10 @@ const sharedObject = "is in two places, and it or the object that it replaces ha
 export function checkGuesses({ root, next, byDraft }: Update, pairings: ReadonlyMap<unknown, Pairing>): boolean {
   if (!containsStrippedKeys(root)) return false;
   const uses = groupBy(containersIn(next), (part) => byDraft.get(part));
-  const successors = new Map<Source, number>();
+  const successors = new Map<DraftPart, number>();
   let hasUnlinked = false;
 
-  const visit = (value: unknown, replaced: Source, isLinked: boolean, path: Path): void => {
+  const visit = (value: unknown, replaced: DraftPart, isLinked: boolean, path: Path): void => {
     if (!isRecord(value) && !Array.isArray(value)) return;
     const own = byDraft.get(value);
     if (own !== undefined && uses.get(own)?.length !== 1 && [own, replaced].some((old) => containsStrippedKeys(old)))
@@ -34,11 +34,10 @@ export function checkGuesses({ root, next, byDraft }: Update, pairings: Readonly
     if (isCertain) successors.set(source, (successors.get(source) ?? 0) + 1);
     else hasUnlinked ||= isRecord(value);
     if (Array.isArray(value)) return visitItems(value, [...source.parts.values()], isCertain, path);
-    for (const key of Object.keys(value))
-      visit(value[key], source.parts.get(key) ?? noSource, isCertain, [...path, key]);
+    for (const key of Object.keys(value)) visit(value[key], source.parts.get(key) ?? noPart, isCertain, [...path, key]);
   };
 
-  const visitItems = (list: readonly unknown[], olds: readonly Source[], isLinked: boolean, path: Path): void => {
+  const visitItems = (list: readonly unknown[], olds: readonly DraftPart[], isLinked: boolean, path: Path): void => {
     const pairing = pairings.get(list) ?? olds;
     const [paired, namesakeOf, rivals] = [new Set(pairing), namesakesIn(olds), rivalsOf(olds, list, pairing, byDraft)];
     for (const [index, item] of list.entries()) {
@@ -46,7 +45,7 @@ export function checkGuesses({ root, next, byDraft }: Update, pairings: Readonly
       if (rival !== undefined && hidesData(rival, item) && containsStrippedKeys(rival, uses))
         throw new UnknownFormError(replacedItem, [...path, index]);
       const replaced = byDraft.has(item) && !paired.has(olds[index]) ? olds[index] : old;
-      visit(item, replaced ?? noSource, isLinked && (pairing === olds || namesakeOf(item) === old), [...path, index]);
+      visit(item, replaced ?? noPart, isLinked && (pairing === olds || namesakeOf(item) === old), [...path, index]);
     }
   };
 
@@ -56,7 +55,7 @@ export function checkGuesses({ root, next, byDraft }: Update, pairings: Readonly
 }
 
 /** Finds the only old item with an item's `id`, or else with its `name`. */
-function namesakesIn(olds: readonly Source[]): (item: unknown) => Source | undefined {
+function namesakesIn(olds: readonly DraftPart[]): (item: unknown) => DraftPart | undefined {
   const indexes = nameKeys.map((key) => [key, groupBy(olds, ({ output }) => member(output, key))] as const);
   // An absent name is looked up as the item itself, which finds nothing.
   return (item) => indexes.map(([key, by]) => by.get(member(item, key) ?? item)).find((all) => all?.length === 1)?.[0];
@@ -68,7 +67,7 @@ function namesakesIn(olds: readonly Source[]): (item: unknown) => Source | undef
  * only a changed value if all items keep their `name`, or both their position and their identifier.
  */
 function rivalsOf(
-  olds: readonly Source[],
+  olds: readonly DraftPart[],
   list: readonly unknown[],
   pairing: Pairing,
   byDraft: Update["byDraft"],
@@ -93,12 +92,12 @@ function rivalsOf(
 
 const scalarText = (value: unknown): string => (isReference(value) ? "" : String(value));
 
-function hasStrippedKeys({ stored, output, parts }: Source): boolean {
+function hasStrippedKeys({ stored, output, parts }: DraftPart): boolean {
   return isRecord(stored) && isRecord(output) && Object.keys(stored).some((key) => !parts.has(key));
 }
 
 /** @param kept the objects to skip because they are still in the draft, and so keep their own keys */
-function containsStrippedKeys(source: Source, kept?: ReadonlyMap<unknown, unknown>): boolean {
+function containsStrippedKeys(source: DraftPart, kept?: ReadonlyMap<unknown, unknown>): boolean {
   if (kept?.has(source) === true) return false;
   return hasStrippedKeys(source) || [...source.parts.values()].some((part) => containsStrippedKeys(part, kept));
 }

@@ -2,7 +2,7 @@ import { groupBy, isRecord, isReference } from "../../values.ts";
 import type { Path } from "../editor.ts";
 import { UnknownFormError } from "../errors.ts";
 import { member, partnersOf } from "../same.ts";
-import { hidesData, type Source } from "./sources.ts";
+import { type DraftPart, hidesData } from "./sources.ts";
 
 export const nameKeys: readonly string[] = ["id", "name"];
 
@@ -10,7 +10,7 @@ export const nameKeys: readonly string[] = ["id", "name"];
 const nameWeight = 3;
 
 /** For each item of a changed list, the old item that it continues. */
-export type Pairing = readonly (Source | undefined)[];
+export type Pairing = readonly (DraftPart | undefined)[];
 
 export const replacedItem =
   "is a new object in the place of an item that has stripped keys or a redacting instance, and may or may not be meant to keep them";
@@ -23,22 +23,22 @@ export const replacedItem =
  * @throws UnknownFormError if an item with another identifier would inherit or drop data that the draft does not show
  */
 export function continuedItems(
-  items: readonly Source[],
+  items: readonly DraftPart[],
   next: readonly unknown[],
-  byDraft: ReadonlyMap<unknown, Source>,
+  byDraft: ReadonlyMap<unknown, DraftPart>,
   path: Path,
 ): Pairing {
   const free = new Set(items);
-  const continued = next.map((item) => (free.has(byDraft.get(item) as Source) ? byDraft.get(item) : undefined));
+  const continued = next.map((item) => (free.has(byDraft.get(item) as DraftPart) ? byDraft.get(item) : undefined));
   for (const old of continued) if (old !== undefined) free.delete(old);
-  const pair = (index: number, old: Source | undefined): void => {
+  const pair = (index: number, old: DraftPart | undefined): void => {
     if (old !== undefined && continued[index] === undefined && !byDraft.has(next[index]) && free.delete(old))
       continued[index] = old;
   };
 
   const unique = uniqueKeys(items);
   const identifiers = identifiersOf(unique, next);
-  const named = (item: unknown, key: string): Source | undefined => unique.get(key)?.get(member(item, key));
+  const named = (item: unknown, key: string): DraftPart | undefined => unique.get(key)?.get(member(item, key));
 
   for (const key of identifiers) pairByIdentifier(key);
   // A rival that has found its own partner no longer blocks a pair.
@@ -55,7 +55,7 @@ export function continuedItems(
       const weight = (of: unknown): number =>
         (votes.get(of) ?? []).reduce((sum, each) => sum + (nameKeys.includes(each) ? nameWeight : 1), 0);
       const isRival = (other: unknown): boolean =>
-        other !== old && free.has(other as Source) && weight(other) >= weight(old);
+        other !== old && free.has(other as DraftPart) && weight(other) >= weight(old);
       if (![...votes.keys()].some(isRival)) pair(index, old);
     }
   }
@@ -79,7 +79,7 @@ export function continuedItems(
       const namesakes = identifiers.map((key) => named(item, key));
       if (!isRecord(item) || identifiers.length === 0 || byDraft.has(item) || (old && namesakes.includes(old)))
         continue;
-      const rivals = [old, ...namesakes.filter((namesake) => free.has(namesake as Source))];
+      const rivals = [old, ...namesakes.filter((namesake) => free.has(namesake as DraftPart))];
       if (rivals.some((rival) => rival !== undefined && hidesData(rival, item)))
         throw new UnknownFormError(replacedItem, [...path, index]);
     }
@@ -87,9 +87,9 @@ export function continuedItems(
 }
 
 /** The keys at which every item has another scalar, with the items by that scalar. */
-export function uniqueKeys(items: readonly Source[]): Map<string, Map<unknown, Source>> {
+export function uniqueKeys(items: readonly DraftPart[]): Map<string, Map<unknown, DraftPart>> {
   const first = items[0]?.output;
-  const unique = new Map<string, Map<unknown, Source>>();
+  const unique = new Map<string, Map<unknown, DraftPart>>();
   for (const key of Object.keys(isRecord(first) ? first : {})) {
     const byName = new Map(items.map((item) => [member(item.output, key), item]));
     if (byName.size === items.length && !byName.has(undefined) && ![...byName.keys()].some(isReference))
@@ -100,21 +100,21 @@ export function uniqueKeys(items: readonly Source[]): Map<string, Map<unknown, S
 
 /** `id` and `name`. Without `id`, also the first key whose strings differ in all items, before and after the change. */
 export function identifiersOf(unique: ReturnType<typeof uniqueKeys>, next: readonly unknown[]): string[] {
-  const isIdentifier = ([key, byName]: [string, Map<unknown, Source>]): boolean =>
+  const isIdentifier = ([key, byName]: [string, Map<unknown, DraftPart>]): boolean =>
     [...byName.keys()].every((name) => typeof name === "string") &&
     new Set(next.map((item) => member(item, key) ?? item)).size === next.length;
   const guessed = unique.has("id") ? [] : [...unique].filter(isIdentifier).slice(0, 1);
   return [...nameKeys.filter((key) => unique.has(key)), ...guessed.map(([key]) => key)];
 }
 
-type Gap = { readonly start: number; readonly end: number; readonly olds: readonly Source[] };
+type Gap = { readonly start: number; readonly end: number; readonly olds: readonly DraftPart[] };
 
-/** Each run of items that continue no old item yet, with the free old items that were next to the same neighbours. */
-function* gapsOf(items: readonly Source[], continued: Pairing, free: ReadonlySet<Source>): Generator<Gap> {
-  const positions = new Map<Source | undefined, number>(items.map((item, position) => [item, position]));
-  const freeFrom = (from: number, step: number): Source[] => {
-    const run: Source[] = [];
-    for (let at = from; free.has(items[at] as Source); at += step) run.push(items[at] as Source);
+/** Yields each run of unpaired new items, with the unpaired old items that had the same neighbours. */
+function* gapsOf(items: readonly DraftPart[], continued: Pairing, free: ReadonlySet<DraftPart>): Generator<Gap> {
+  const positions = new Map<DraftPart | undefined, number>(items.map((item, position) => [item, position]));
+  const freeFrom = (from: number, step: number): DraftPart[] => {
+    const run: DraftPart[] = [];
+    for (let at = from; free.has(items[at] as DraftPart); at += step) run.push(items[at] as DraftPart);
     return run;
   };
   let [start, previous] = [0, -1];

@@ -12,7 +12,7 @@ import { EditError, UnknownFormError } from "../errors.ts";
 import { isSame, type Members, member } from "../same.ts";
 import { checkGuesses } from "./guesses.ts";
 import { continuedItems, type Pairing } from "./list-items.ts";
-import { noSource, type Source, type Update } from "./sources.ts";
+import { type DraftPart, noPart, type Update } from "./sources.ts";
 
 const ambiguousInstance =
   "looks like the instance that it replaces, but would change the stored text; assign its stored form, such as a string";
@@ -134,7 +134,7 @@ class Merge {
   }
 
   /** @param here the source of the value that `next` replaces */
-  #part(here: Source, next: unknown, path: Path, isInMoved: boolean): unknown {
+  #part(here: DraftPart, next: unknown, path: Path, isInMoved: boolean): unknown {
     const isContainer = Array.isArray(next) || (isRecord(next) && typeof next["toJSON"] !== "function");
     // Equal instances may be one object, such as a constant of the schema.
     const source = (isContainer || !isSame(next, here.output) ? this.#update.byDraft.get(next) : undefined) ?? here;
@@ -157,11 +157,11 @@ class Merge {
     return written;
   }
 
-  #map({ stored, output, parts }: Source, next: Members, path: Path, isMoved: boolean): unknown {
+  #map({ stored, output, parts }: DraftPart, next: Members, path: Path, isMoved: boolean): unknown {
     const keys = [...new Set([stored, next, output].flatMap((map) => (isRecord(map) ? Object.keys(map) : [])))];
     const isMerged = isRecord(stored) && isRecord(output);
     const entries = keys.map((key): [string, unknown] => {
-      const [here = noSource, item, at] = [parts.get(key), member(next, key), [...path, key]];
+      const [here = noPart, item, at] = [parts.get(key), member(next, key), [...path, key]];
       const isUntouched = isSame(item, here.output);
       const storedItem = member(stored, key);
       if (!isUntouched && item === undefined) this.#expectChanged(here, item, at);
@@ -172,12 +172,12 @@ class Merge {
       // A default or a derived key has no stored item, and is not written. But a new object states all its values.
       if (!isMoved && storedItem !== undefined) return [key, storedItem];
       if (isMoved || !this.#update.byDraft.has(next)) this.#expectKept(here, at, "preferred");
-      return [key, this.#rewrites(key) ? this.#part(noSource, item, at, false) : storedItem];
+      return [key, this.#rewrites(key) ? this.#part(noPart, item, at, false) : storedItem];
     });
     return Object.fromEntries(entries.filter(([, value]) => value !== undefined));
   }
 
-  #list({ stored, output, parts }: Source, next: readonly unknown[], path: Path, isMoved: boolean): unknown {
+  #list({ stored, output, parts }: DraftPart, next: readonly unknown[], path: Path, isMoved: boolean): unknown {
     const items = Array.isArray(output) ? [...parts.values()] : [];
     const shown = new Set(items.map(({ index }) => index));
     if (Array.isArray(output) && Array.isArray(stored) && stored.some((item, i) => isRecord(item) && !shown.has(i)))
@@ -185,7 +185,7 @@ class Merge {
     const continued = continuedItems(items, next, this.#update.byDraft, path);
     this.pairings.set(next, continued);
     const merged = continued.map((old, position) => {
-      const [here, item] = [old ?? noSource, next[position]];
+      const [here, item] = [old ?? noPart, next[position]];
       // If the assumption is wrong, a change reaches another stored item, which then reads back differently.
       if (here.isAssumed === true && isSame(item, here.output) && !isSame(item, here.stored))
         this.#expectKept(here, [...path, position], "required");
@@ -195,7 +195,7 @@ class Merge {
   }
 
   /** A scalar or an instance, as readers will decode it. */
-  #leaf({ stored, output }: Source, next: unknown, path: Path): unknown {
+  #leaf({ stored, output }: DraftPart, next: unknown, path: Path): unknown {
     let written: unknown;
     try {
       written = Object.is(next, -0) ? 0 : this.#update.syntax.normalize(next);
@@ -215,7 +215,7 @@ class Merge {
     return this.#rewrittenKeys.has(key);
   }
 
-  #expectChanged({ stored, output: before }: Source, after: unknown, path: Path): void {
+  #expectChanged({ stored, output: before }: DraftPart, after: unknown, path: Path): void {
     if (before === undefined || isSame(before, after, "visible")) return;
     const isMet = (output: unknown): boolean => !isSame(valueAt(output, path), before, "visible");
     this.expectations.push(
@@ -223,7 +223,7 @@ class Merge {
     );
   }
 
-  #expectKept({ output: value }: Source, path: Path, kind: Expectation["kind"]): void {
+  #expectKept({ output: value }: DraftPart, path: Path, kind: Expectation["kind"]): void {
     // The schema may sort the lists on the way.
     const isIn = (part: unknown, depth: number): boolean => {
       if (depth === path.length) return isSame(part, value, "visible");
@@ -239,7 +239,7 @@ function valueAt(value: unknown, path: Path): unknown {
 }
 
 /** Undoes the schema's sorting of the old items, unless the callback has reordered them. */
-function inStoredOrder(merged: unknown[], continued: Pairing, items: readonly Source[]): unknown[] {
+function inStoredOrder(merged: unknown[], continued: Pairing, items: readonly DraftPart[]): unknown[] {
   const slots = [...continued.keys()].filter((slot) => continued[slot]?.index !== undefined);
   const kept = new Set(slots.map((slot) => continued[slot]));
   const isReordered = items.filter((item) => kept.has(item)).some((item, i) => item !== continued[slots[i] as number]);

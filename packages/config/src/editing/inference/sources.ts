@@ -10,12 +10,12 @@ import { isSame, member } from "../same.ts";
 import type { Syntax } from "../syntax.ts";
 
 /** A part of a schema's output. */
-export interface Source {
+export interface DraftPart {
   /** Undefined if the schema has added the part. */
   readonly stored: unknown;
   readonly output: unknown;
   /** The sources of an object's keys, or of a list's items. */
-  readonly parts: ReadonlyMap<string | number, Source>;
+  readonly parts: ReadonlyMap<string | number, DraftPart>;
   /** For a list item: its index in the stored list. */
   readonly index?: number | undefined;
   /** For a list item: true if only its position links it to the stored item, although the schema may sort the list. */
@@ -25,36 +25,36 @@ export interface Source {
 /** The draft of an `update()`, before and after its callback. */
 export interface Update {
   readonly syntax: Syntax;
-  readonly root: Source;
+  readonly root: DraftPart;
   /** The source of each object that the callback received. */
-  readonly byDraft: ReadonlyMap<unknown, Source>;
+  readonly byDraft: ReadonlyMap<unknown, DraftPart>;
   readonly next: unknown;
 }
 
-export const noSource: Source = { stored: undefined, output: undefined, parts: new Map() };
+export const noPart: DraftPart = { stored: undefined, output: undefined, parts: new Map() };
 
 /**
  * @param draft a copy of `output` that has not been changed yet
  * @param byDraft receives the source of each object in the draft
  */
-export function sourceOf(origin: Omit<Source, "parts">, draft: unknown, byDraft: Map<unknown, Source>): Source {
+export function partOf(origin: Omit<DraftPart, "parts">, draft: unknown, byDraft: Map<unknown, DraftPart>): DraftPart {
   const { stored, output, index, isAssumed } = origin;
-  const source = { stored, output, index, isAssumed, parts: noSource.parts };
+  const source = { stored, output, index, isAssumed, parts: noPart.parts };
   if (!isReference(draft) || byDraft.has(draft)) return source;
   byDraft.set(draft, source);
-  const parts = new Map<string | number, Source>();
+  const parts = new Map<string | number, DraftPart>();
   const origins = Array.isArray(output)
     ? itemOrigins(Array.isArray(stored) ? stored : [], output).entries()
     : Object.entries(isRecord(output) ? output : {}).map(
         ([key, part]) => [key, { stored: member(stored, key), output: part }] as const,
       );
-  for (const [key, part] of origins) parts.set(key, sourceOf(part, Reflect.get(draft, key), byDraft));
+  for (const [key, part] of origins) parts.set(key, partOf(part, Reflect.get(draft, key), byDraft));
   if (parts.size > 0) source.parts = parts;
   return source;
 }
 
 /** A schema may sort or filter a list, so its items are found by the scalars that it has not converted. */
-function itemOrigins(stored: readonly unknown[], output: readonly unknown[]): Omit<Source, "parts">[] {
+function itemOrigins(stored: readonly unknown[], output: readonly unknown[]): Omit<DraftPart, "parts">[] {
   const keysOf = (item: unknown): (string | undefined)[] => (isRecord(item) ? Object.keys(item) : [undefined]);
   const scalarsAt = new Map(
     keysOf(stored[0]).map((key) => [key, new Set(stored.map((item) => normalizedScalar(item, key)))]),
@@ -89,7 +89,7 @@ function normalizedScalar(item: unknown, key: string | undefined): string {
  * Whether `next`, in the place of this part, leaves stored data open: a key that the schema strips, or the text of an
  * instance whose `toJSON()` is not its stored form.
  */
-export function hidesData({ stored, output, parts }: Source, next: unknown): boolean {
+export function hidesData({ stored, output, parts }: DraftPart, next: unknown): boolean {
   if (stored === undefined || !isReference(output) || !isReference(next)) return false;
   if (isSame(stored, output) || output instanceof URL || types.isDate(output)) return false;
   const { toJSON } = output as { readonly toJSON?: unknown };

@@ -28,7 +28,7 @@ export function fallbackFormat(text: string, ...names: readonly string[]): Confi
 /** Describes a rollback from `stored` to `text`. */
 export async function restoringWrite(path: string, stored: string, text: string): Promise<ConfigWrite> {
   const declared = formatOfName(path) === undefined ? formatsOfText(text) : undefined;
-  // A rollback usually repairs an invalid document, which does not show the format.
+  // The stored text is usually invalid before a rollback, so its format cannot be detected.
   const isBroken = (await parseProblem(stored, detectFormat(path, stored))) !== undefined;
   return { path, stored: isBroken ? "" : stored, text, declared, fallback: fallbackFormat(text, path) };
 }

@@ -76,7 +76,7 @@ export class LeakError extends QuorateError {
   readonly #leaks: Leaks;
 
   constructor(leaks: Leaks) {
-    super(`left behind on the server:\n${describeLeaks(leaks)}`);
+    super(`left behind on the server:\n${describeLeaks(leaks)}\nClose each client and recipe that the test opens.`);
     this.#leaks = leaks;
   }
 
