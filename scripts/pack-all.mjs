@@ -5,7 +5,7 @@
  *
  *   node scripts/pack-all.mjs [directory]    usually a project's vendor/; default: packed/
  */
-import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, dirname, join, resolve } from "node:path";
 import spawn from "cross-spawn";
@@ -87,4 +87,14 @@ const paths =
 console.log(`In your project: npm install ${paths}`);
 if (process.argv[2] === undefined) {
   console.log("That works only on this machine. For a shared project: npm run pack:all -- <project>/vendor");
+}
+
+// The install commands' `*` would match these files too.
+const withoutVersion = (/** @type {string} */ file) => file.replace(/-\d+\.\d+\.\d+.*\.tgz$/, ".tgz");
+const outdated = readdirSync(directory).filter((found) =>
+  tarballs.some(({ file }) => found !== file && withoutVersion(found) === withoutVersion(file)),
+);
+if (outdated.length > 0) {
+  console.error(`\nBefore you install, delete these tarballs of other versions from ${directory}:`);
+  for (const file of outdated) console.error(`  ${file}`);
 }

@@ -45,3 +45,13 @@ test("pack:all records no commit for a copy without .git inside another reposito
   await sh(".", "cp -R clone copy && rm -rf copy/.git");
   expect(await packedManifest("copy")).toEqual({ name: "@quorate/core", version: "0.1.0" });
 });
+
+test("pack:all names the tarballs of other versions, and deletes no file", async () => {
+  const pack = "node scripts/pack-all.mjs ../used-vendor 2>&1";
+  await sh(".", "mkdir used-vendor && cd used-vendor && touch quorate-core-0.1.0.tgz quorate-core-utils-1.0.0.tgz");
+  expect(await sh("clone", pack)).not.toContain("delete");
+
+  await sh("used-vendor", "touch quorate-core-0.0.9.tgz");
+  expect(await sh("clone", pack)).toMatch(/delete these tarballs .*used-vendor:\n {2}quorate-core-0\.0\.9\.tgz\n$/);
+  expect(await sh("used-vendor", "ls")).toContain("quorate-core-0.0.9.tgz");
+});
