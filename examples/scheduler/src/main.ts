@@ -1,23 +1,22 @@
 import { connect } from "@quorate/core";
-import { schedule } from "./scheduler.ts";
+import { consume } from "./consumer.ts";
+import { orders } from "./feed.ts";
 
-/** Runs two schedulers. The leader shuts down after three runs, and the other one takes over. */
+/** Runs two consumers. The leader shuts down after three events, and the other one continues with the next event. */
 export async function main(servers: string): Promise<void> {
-  const schedulers = ["scheduler-1", "scheduler-2"].map(async (id) => {
+  const consumers = ["consumer-1", "consumer-2"].map(async (id) => {
     await using client = await connect(servers);
-    const shutdown = new AbortController();
-    let runs = 0;
-    await schedule(client, {
+    let handled = 0;
+    await consume(client, {
       id,
-      everyMs: 100,
-      signal: shutdown.signal,
-      task: (token) => {
-        runs += 1;
-        console.log(`${id} runs the task, fencing token ${token}`);
-        if (runs === 3) shutdown.abort();
+      feed: orders,
+      handle: (event, term) => {
+        console.log(`${id} handles ${event.data}, fencing token ${term.fencingToken}`);
+        handled += 1;
+        if (handled === 3) void client.drain(); // a service does this on SIGTERM
       },
     });
     console.log(`${id} has shut down`);
   });
-  await Promise.all(schedulers);
+  await Promise.all(consumers);
 }

@@ -9,7 +9,8 @@ import { expect, onTestFinished, test } from "vitest";
 import { openLimits } from "../../../examples/hot-config/src/limits.ts";
 import { openDatabase } from "../../../examples/nightly-job/src/database.ts";
 import { makeReport } from "../../../examples/nightly-job/src/nightly-report.ts";
-import { schedule } from "../../../examples/scheduler/src/scheduler.ts";
+import { consume } from "../../../examples/scheduler/src/consumer.ts";
+import { orders as feed } from "../../../examples/scheduler/src/feed.ts";
 import { partitionsOf, work } from "../../../examples/worker-pool/src/worker.ts";
 import { eventually } from "../../support/eventually.ts";
 import { RunningProcess } from "../../support/running-process.ts";
@@ -110,20 +111,23 @@ const longRunning: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
 
   async scheduler(stage) {
     await using client = await connect(stage.server.connectString);
-    const stop = new AbortController();
-    const tokens: bigint[] = [];
-    const task = (token: bigint, signal: AbortSignal): Promise<void> => {
-      tokens.push(token);
-      return untilAborted(signal);
-    };
-    const running = schedule(client, { id: "a", everyMs: 10, signal: stop.signal, task });
-    await eventually(() => tokens.length === 1);
+    const handled: { position: number; token: bigint }[] = [];
+    const running = consume(client, {
+      id: "a",
+      feed,
+      async handle({ position }, term) {
+        handled.push({ position, token: term.fencingToken });
+        if (position === 2) await untilAborted(term.signal);
+      },
+    });
+    await Promise.race([running, eventually(() => handled.length === 2)]);
     await stage.expireSessions();
-    await Promise.race([running, eventually(() => tokens.length === 2)]);
-    const [name] = await stage.client.children("/leaders/scheduler");
-    expect(await stage.client.exists(`/leaders/scheduler/${name}`)).toMatchObject({ czxid: tokens[1] });
-    stop.abort();
-    await running;
+    await Promise.race([running, eventually(() => handled.length >= 3)]);
+    // Only the interrupted event is repeated.
+    expect(handled.map(({ position }) => position)).toEqual([1, 2, 2]);
+    const [name] = await stage.client.children("/leaders/feed");
+    expect(await stage.client.exists(`/leaders/feed/${name}`)).toMatchObject({ czxid: handled[2]?.token });
+    await Promise.all([client.drain(), running]);
   },
 
   async "worker-pool"(stage) {

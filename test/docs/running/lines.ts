@@ -56,7 +56,7 @@ export const lines: Readonly<Record<string, Line>> = {
   },
   "npm start --workspace examples/exclusive-job": { inRepository: true, shows: /holding the lock, fencing token \d+/ },
   "npm start --workspace examples/nightly-job": { inRepository: true, shows: /: done\n/ },
-  "npm start --workspace examples/scheduler": { inRepository: true, shows: /scheduler-2 runs the task/ },
+  "npm start --workspace examples/scheduler": { inRepository: true, shows: /consumer-\d handles order 6/ },
   "npm start --workspace examples/worker-pool": { inRepository: true, shows: /worker-3 has 0 1 2 3/ },
   "npm start --workspace examples/hot-config": { inRepository: true, shows: /updated limits/ },
   "npm start --workspace examples/http-services": { inRepository: true, shows: /Hello Ada/ },
@@ -204,7 +204,7 @@ export const notRun: readonly (readonly [line: RegExp, reason: string])[] = [
   [/"\$(BACKUP|DATA_DIR|LOG_DIR)\b/, "needs the files of real servers: test/faults/restore.test.ts runs it"],
   [/^npx quorate config \w+ \/config\/checkout\b/, "needs a reporting watcher: config-rollout.test.ts runs it"],
   [
-    /^(result=\$\(npx quorate config |printf %s "\$result"|exit "\$code")/,
+    /^(result=\$\(npx quorate config |\[ -z "\$result" \] \|\| printf %s "\$result"|exit "\$code")/,
     "one script: config-rollout.test.ts runs it",
   ],
   [/^git rev-list /, "needs the full history, which a shallow clone or a source archive lacks"],
