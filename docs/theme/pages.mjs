@@ -17,11 +17,14 @@ export function findPages() {
   return [...paths];
 }
 
-/** The sections of the manual's index, with the pages that each one lists. */
-export function sections() {
-  const [, ...parts] = read("docs/README.md").split(/^## /m);
+/** The sections of the manual's index, with the pages that each one lists. A link in prose is not an entry. */
+export function sections(index = read("docs/README.md")) {
+  const [, ...parts] = index.split(/^## /m);
   return parts
-    .map((text) => ({ title: text.slice(0, text.indexOf("\n")), paths: pagesLinkedIn(text, "docs/README.md") }))
+    .map((text) => ({
+      title: text.slice(0, text.indexOf("\n")),
+      paths: pagesLinkedIn(listItemsOf(text), "docs/README.md"),
+    }))
     .filter(({ paths }) => paths.length > 0);
 }
 
@@ -30,6 +33,11 @@ export function recipePageOf(name) {
   const rows = read("README.md").split("\n");
   const row = rows.find((line) => line.startsWith("| [") && line.includes(`\`${name}\``));
   return row === undefined ? undefined : pagesLinkedIn(row, "README.md")[0];
+}
+
+/** The list items of a text, with their indented continuation lines. @param {string} text */
+function listItemsOf(text) {
+  return text.match(/^- .*(?:\n +.*)*/gm)?.join("\n") ?? "";
 }
 
 /** @param {string} text @param {string} from */

@@ -3,7 +3,8 @@ import { existsSync, readFileSync } from "node:fs";
 import { dirname, relative, resolve } from "node:path";
 import { ErrorCode } from "@quorate/protocol";
 import { expect, test } from "vitest";
-import { anchors, codeBlocks, countWords, documents, externalLinks, links } from "./documents.ts";
+import { sections } from "../../docs/theme/pages.mjs";
+import { anchors, codeBlocks, countAllWords, countWords, documents, externalLinks, links } from "./documents.ts";
 
 test("every link to a file or heading in the repository resolves", () => {
   const leads = (from: string, file: string, anchor: string): boolean => {
@@ -78,6 +79,33 @@ test.each(["locks", "leader", "config", "registry", "liveness"])(
     expect(words, "move rare cases to a page in docs/reference").toBeLessThanOrEqual(1_600);
   },
 );
+
+test("the manual's index starts with a guide of eleven pages and at most 20,000 words, with Getting started", () => {
+  const [guide] = sections();
+  expect(guide?.title).toBe("Guide");
+  const pages = ["docs/getting-started.md", ...(guide?.paths ?? [])];
+  expect(pages).toHaveLength(11);
+  const words = pages.reduce((sum, path) => sum + countAllWords(readFileSync(path, "utf8")), 0);
+  expect(words, "move rare cases to a page outside the guide").toBeLessThanOrEqual(20_000);
+});
+
+test("sections() returns the links in list items, and ignores those in prose", () => {
+  const index = [
+    "## Listed",
+    "See [a](a.md).",
+    "- [b](b.md), [c](c.md#heading) and\n  [d](../d.md)",
+    "See [e](e.md).",
+    "## Only prose",
+    "[f](f.md) is elsewhere.",
+  ].join("\n\n");
+  expect(sections(index)).toEqual([{ title: "Listed", paths: ["docs/b.md", "docs/c.md", "d.md"] }]);
+});
+
+test("the README of the examples names every example", () => {
+  const files = execFileSync("git", ["ls-files", "examples/*/*"], { encoding: "utf8" });
+  const named = readFileSync("examples/README.md", "utf8").match(/examples\/[\w-]+/g);
+  expect(new Set(named)).toEqual(new Set(files.match(/^examples\/[^/]+/gm)));
+});
 
 test("the manual's index links to every page", () => {
   const index = documents().find(({ path }) => path === "docs/README.md");

@@ -108,6 +108,11 @@ export function countWords(text: string): number {
   );
 }
 
+/** The number of words, including code blocks and tables. Bare punctuation, such as `|` or `});`, is not a word. */
+export function countAllWords(text: string): number {
+  return text.split(/\s+/).filter((word) => /[\p{L}\p{N}]/u.test(word)).length;
+}
+
 function withoutCode(text: string): string {
   return text.replace(/^```.*?^```$/gms, "");
 }

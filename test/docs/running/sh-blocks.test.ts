@@ -14,7 +14,7 @@ interface Block {
 }
 
 const blocks: readonly Block[] = documents()
-  .filter(({ path }) => /^(README|docs\/.*|packages\/[^/]+\/README)\.md$/.test(path))
+  .filter(({ path }) => /^(README|examples\/README|docs\/.*|packages\/[^/]+\/README)\.md$/.test(path))
   .flatMap((document) => codeBlocks(document, "sh"))
   .map(({ name, code }) => ({
     name,
