@@ -30,7 +30,6 @@ const shortTimeouts: Plugin = {
 };
 const shared = {
   plugins: [cacheForWorkers, shortTimeouts],
-  ssr: { resolve: { conditions } },
   // Global setups run in this environment. Without the conditions they would import the last build.
   environments: { __vitest__: { resolve: { conditions } } },
 };
@@ -49,6 +48,8 @@ interface Project extends TieredProject {
   readonly isAvailable?: boolean;
   /** A module that replaces `@quorate/core`. */
   readonly core?: string;
+  /** Replaces the export conditions of the workers. */
+  readonly workerConditions?: string[];
 }
 
 const defaults = {
@@ -116,6 +117,8 @@ const projects: readonly Project[] = [
       "test/simulation/*/coverage.test.ts",
       "examples/*/test/**/*.embedded.test.ts",
     ],
+    // These need parts of NestJS that only its example installs.
+    exclude: ["packages/nestjs/test/**"],
     deferred: [
       // Slow.
       "examples/box-office/test/box-office.embedded.test.ts",
@@ -314,7 +317,9 @@ const projects: readonly Project[] = [
   {
     name: "nestjs",
     tier: "extended",
-    include: ["test/nestjs/*.test.ts"],
+    include: ["packages/nestjs/test/**/*.test.ts", "test/nestjs/*.test.ts"],
+    // Node.js would apply "import" to require() too, and Express would get the ES module of its dependency is-promise.
+    workerConditions: conditions.filter((condition) => condition !== "import"),
     isolate: true,
     globalSetup: [build],
     testTimeout: 300_000,
@@ -340,11 +345,19 @@ const projects: readonly Project[] = [
 ];
 
 function configure(project: Project): TestProjectInlineConfiguration[] {
-  const { tier: _tier, deferred: _deferred, isAvailable = true, core, setupFiles = [], ...options } = project;
+  const {
+    tier: _tier,
+    deferred: _deferred,
+    isAvailable = true,
+    core,
+    workerConditions = conditions,
+    setupFiles = [],
+    ...options
+  } = project;
   if (!isAvailable) return [];
   const alias = core === undefined ? [] : [{ find: /^@quorate\/core$/, replacement: join(import.meta.dirname, core) }];
   const test = { ...defaults, ...options, setupFiles: ["test/support/quiet-logger.ts", setupFiles].flat() };
-  return [{ ...shared, resolve: { conditions, alias }, test }];
+  return [{ ...shared, resolve: { conditions, alias }, ssr: { resolve: { conditions: workerConditions } }, test }];
 }
 
 export default defineConfig(({ mode }) => ({

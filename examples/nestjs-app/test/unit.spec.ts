@@ -1,7 +1,9 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { Injectable } from "@nestjs/common";
 import { Test } from "@nestjs/testing";
+import { Client } from "@quorate/core";
 import { currentLease, QuorateModule, RunAsLeader, WithLock } from "@quorate/nestjs";
+import { AppModule } from "../src/app.module";
 
 @Injectable()
 class Account {
@@ -80,4 +82,14 @@ describe.each(
 test("the errors of a test without the module name forTesting()", async () => {
   await expect(new Account().credit()).rejects.toThrow("QuorateModule.forTesting()");
   await expect(Test.createTestingModule({ providers: [Account] }).compile()).rejects.toThrow("forTesting()");
+});
+
+test("the example's root module starts and stops with forTesting() and an overridden Client", async () => {
+  const create = jest.fn();
+  const module = await Test.createTestingModule({ imports: [AppModule, QuorateModule.forTesting()] })
+    .overrideProvider(Client)
+    .useValue({ create })
+    .compile();
+  await (await module.createNestApplication().init()).close();
+  expect(create).toHaveBeenCalledTimes(1);
 });

@@ -14,7 +14,8 @@ import {
 } from "@quorate/nestjs";
 import { ServiceRegistry } from "@quorate/registry";
 import { EmbeddedServer } from "@quorate/testing";
-import { contenders, eventually, gate, logged, observer, quorate, server, start } from "./support";
+import { describe, expect, test, vi } from "vitest";
+import { contenders, eventually, gate, logged, observer, quorate, server, start } from "./support.ts";
 
 @Injectable()
 class Settings implements QuorateOptionsFactory {
@@ -75,7 +76,11 @@ describe("start-up", () => {
   const failingFactory = { provide: "x", inject: [Client], useFactory: () => Promise.reject(new Error("no database")) };
 
   test.each<[string, () => ModuleMetadata, RegExp]>([
-    ["missing servers", () => ({ imports: [quorate({ servers: undefined })] }), /servers must be .*, got undefined/],
+    [
+      "missing servers",
+      () => ({ imports: [quorate({ servers: undefined as never })] }),
+      /servers must be .*, got undefined/,
+    ],
     ["a negative timeout", () => ({ imports: [quorate({ shutdownTimeoutMs: -1 })] }), /shutdownTimeoutMs must be/],
     ["an unknown option", () => ({ imports: [quorate({ sessionTimeout: 1 } as object)] }), /sessionTimeoutMs/],
     ["a second forRoot()", () => ({ imports: [quorate(), quorate({ readOnly: true })] }), /must be configured once/],
@@ -95,7 +100,7 @@ describe("start-up", () => {
     const frozen = await EmbeddedServer.start();
     try {
       frozen.freeze();
-      const logger = { debug: jest.fn(), info() {}, warn() {}, error() {} };
+      const logger = { debug: vi.fn(), info() {}, warn() {}, error() {} };
       const imports = [quorate({ servers: frozen.connectString, logger, connectTimeoutMs: 600_000 })];
       await expect(start({ imports, controllers: [Unresolvable] })).rejects.toThrow("Unresolvable");
       await eventually(() => expect(logger.debug).toHaveBeenCalledWith("connection connecting -> closed"));
@@ -314,9 +319,9 @@ describe("shutdown", () => {
 
   test("close() disables a registration before onModuleDestroy(), and still serves requests", async () => {
     const { app, get } = await serve(2_000);
-    const drain = jest.spyOn(app.get(Client), "drain");
+    const drain = vi.spyOn(app.get(Client), "drain");
     await new ServiceRegistry(app.get(Client)).register({ name: "orders", address: "127.0.0.1", port: 80 });
-    const [{ path }] = server.leaks().ephemerals;
+    const { path } = server.leaks().ephemerals[0]!;
     let seen: unknown;
     Object.assign(app.get(Routes), {
       async onModuleDestroy() {

@@ -5,7 +5,8 @@ import { Client, LeaseLostError, TimeoutError } from "@quorate/core";
 import { Mutex } from "@quorate/lock";
 import { currentLease, WithLock } from "@quorate/nestjs";
 import { of } from "rxjs";
-import { contenders, eventually, gate, logged, observer, server, start } from "./support";
+import { beforeEach, describe, expect, test, vi } from "vitest";
+import { contenders, eventually, gate, logged, observer, server, start } from "./support.ts";
 
 @Injectable()
 class Locks {
@@ -35,7 +36,7 @@ test("two applications in one process use their own sessions and exclude each ot
   expect(new Set(sessions)).toEqual(new Set(apps.map((app) => app.get(Client).session.id)));
   work.open();
   await Promise.all(calls);
-  expect(entered[1] > entered[0]).toBe(true);
+  expect(entered[1]! > entered[0]!).toBe(true);
   expect(contenders("/a")).toEqual([]);
 });
 
@@ -87,7 +88,7 @@ describe("reentrant", () => {
 
   test("false makes a call from an event listener wait for the holder that emitted the event", async () => {
     const events = new EventEmitter();
-    const work = jest.fn(() => currentLease().fencingToken);
+    const work = vi.fn(() => currentLease().fencingToken);
     const listened = new Promise<bigint>((resolve) => events.on("paid", () => resolve(exclusive.wait(work))));
     const token = await locks.under("/a", async () => {
       events.emit("paid");
@@ -160,7 +161,7 @@ describe("concurrent nested calls with the same path", () => {
   });
 
   test("reject with TimeoutError after timeoutMs, and the next call still waits", async () => {
-    const [work, next] = [gate(), jest.fn()];
+    const [work, next] = [gate(), vi.fn()];
     await locks.under("/fixed", async () => {
       const first = locks.under("/fixed", () => work.opened);
       const impatient = locks.impatient();
@@ -175,11 +176,11 @@ describe("concurrent nested calls with the same path", () => {
   });
 
   test("reject with LeaseLostError without running if the session expires while they wait", async () => {
-    const [work, next] = [gate(), jest.fn()];
+    const [work, next] = [gate(), vi.fn()];
     const call = locks.under("/a", async () => {
       const first = locks.under("/a", () => work.opened);
       const second = locks.under("/a", next);
-      server.expireSession(contenders("/a")[0].sessionId);
+      server.expireSession(contenders("/a")[0]!.sessionId);
       await Promise.allSettled([second]);
       work.open();
       await Promise.allSettled([first]);
@@ -203,10 +204,10 @@ test("a call rejects with TimeoutError after timeoutMs", async () => {
 
 test("a session expiry aborts the lease, rejects the call and its nested calls, and allows the next call", async () => {
   const locks = await startLocks();
-  const nested = jest.fn();
+  const nested = vi.fn();
   const call = locks.under("/a", async () => {
     const aborted = once(currentLease().signal, "abort");
-    server.expireSession(contenders("/a")[0].sessionId);
+    server.expireSession(contenders("/a")[0]!.sessionId);
     await aborted;
     await locks.under("/a", nested);
   });

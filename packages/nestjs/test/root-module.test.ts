@@ -5,8 +5,8 @@ import { Client } from "@quorate/core";
 import { Mutex } from "@quorate/lock";
 import { currentLease, QuorateHealthIndicator, QuorateModule, RunAsLeader, WithLock } from "@quorate/nestjs";
 import { Queue } from "@quorate/sync";
-import { AppModule } from "../src/app.module";
-import { observer, quorate, server } from "./support";
+import { describe, expect, test } from "vitest";
+import { observer, quorate, server } from "./support.ts";
 
 @Injectable()
 class Account {
@@ -44,7 +44,7 @@ class MissingSettings {
 describe.each(
   Object.entries({
     "forRoot()": () => quorate(),
-    "forRoot() without servers": () => quorate({ servers: undefined }),
+    "forRoot() without servers": () => quorate({ servers: undefined as never }),
     "forRootAsync()": () => QuorateModule.forRootAsync({ useFactory: () => ({ servers: server.connectString }) }),
     "forRootAsync() whose factory throws": () => QuorateModule.forRootAsync({ useClass: MissingSettings }),
   }),
@@ -102,14 +102,4 @@ test("useMocker() does not stop forRoot() from connecting", async () => {
   const app = await builder.useMocker(() => ({})).compile();
   expect(app.get(Client).state).toBe("connected");
   await app.close();
-});
-
-test("the example's root module starts and stops with forTesting() and an overridden Client", async () => {
-  const create = jest.fn();
-  const module = await Test.createTestingModule({ imports: [AppModule, QuorateModule.forTesting()] })
-    .overrideProvider(Client)
-    .useValue({ create })
-    .compile();
-  await (await module.createNestApplication().init()).close();
-  expect(create).toHaveBeenCalledTimes(1);
 });

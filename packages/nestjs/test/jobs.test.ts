@@ -4,7 +4,8 @@ import { Client } from "@quorate/core";
 import type { Term } from "@quorate/leader";
 import { currentLease, RunAsLeader, RunOnSchedule, WithLock } from "@quorate/nestjs";
 import { readSchedule, Schedule, type ScheduledRun } from "@quorate/schedule";
-import { contenders, eventually, gate, logged, observer, server, start } from "./support";
+import { describe, expect, test, vi } from "vitest";
+import { contenders, eventually, gate, logged, observer, server, start } from "./support.ts";
 
 @Injectable()
 class Leader {
@@ -101,9 +102,12 @@ describe("@RunAsLeader()", () => {
     }
   }
 
-  test.each([RequestScoped, Transient, NeedsRequest])("%p fails the start: it is not a singleton", async (provider) => {
-    await expect(start({ providers: [provider] })).rejects.toThrow(`${provider.name}.lead runs in the background`);
-  });
+  test.each([RequestScoped, Transient, NeedsRequest])(
+    "$name fails the start: it is not a singleton",
+    async (provider) => {
+      await expect(start({ providers: [provider] })).rejects.toThrow(`${provider.name}.lead runs in the background`);
+    },
+  );
 });
 
 test("the start warns of providers that inherit one election or schedule, with the path and both methods", async () => {
@@ -160,7 +164,7 @@ describe("@RunOnSchedule()", () => {
   test("close() waits for a run in progress before onModuleDestroy(), and records its outcome", async () => {
     const [entered, work] = [gate(), gate()];
     class Report extends Leader {
-      onModuleDestroy = jest.fn();
+      onModuleDestroy = vi.fn();
 
       @RunOnSchedule("/schedule", { every: "1s" })
       run() {

@@ -2,7 +2,8 @@ import { once } from "node:events";
 import { Injectable } from "@nestjs/common";
 import { Test } from "@nestjs/testing";
 import { currentLease, QuorateModule, WithLock } from "@quorate/nestjs";
-import { contenders, eventually, gate, start } from "./support";
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
+import { contenders, eventually, gate, start } from "./support.ts";
 
 @Injectable()
 class Locks {
@@ -25,9 +26,9 @@ const timeout = { code: "TIMEOUT", op: "run" };
 // With the clock stopped, only its timer ends a run. A stall of 50 ms would otherwise end it before a nested call starts.
 beforeEach(() => {
   const now = performance.now();
-  jest.spyOn(performance, "now").mockReturnValue(now);
+  vi.spyOn(performance, "now").mockReturnValue(now);
 });
-afterEach(() => jest.restoreAllMocks());
+afterEach(() => vi.restoreAllMocks());
 
 async function localLocks(): Promise<Locks> {
   const module = Test.createTestingModule({ imports: [QuorateModule.forTesting()], providers: [Locks] });
@@ -55,7 +56,7 @@ describe.each(
     await expect(call).rejects.toMatchObject(timeout);
     await expect(locks.impatient()).rejects.toMatchObject({ code: "TIMEOUT", op: "acquire" });
     expect(reason).toMatchObject(timeout);
-    jest.restoreAllMocks();
+    vi.restoreAllMocks();
     work.open();
     await locks.untimed(() => {});
     await eventually(() => expect(contenders("/a")).toEqual([]));

@@ -4,7 +4,7 @@ import type { Term } from "@quorate/leader";
 import { QuorateModule, RunAsLeader } from "@quorate/nestjs";
 import { EmbeddedServer } from "@quorate/testing";
 import { expect, onTestFinished, test } from "vitest";
-import { eventually } from "../support/eventually.ts";
+import { eventually } from "../../../test/support/eventually.ts";
 
 test("a @RunAsLeader() method that returns without commit() logs a warning while it still leads", async () => {
   const server = await EmbeddedServer.start();
