@@ -1,4 +1,8 @@
+import { connect } from "@quorate/core";
+import { EmbeddedServer } from "@quorate/testing";
 import { expect, test } from "vitest";
+import { consume } from "../../examples/scheduler/src/consumer.ts";
+import { orders } from "../../examples/scheduler/src/feed.ts";
 import { main } from "../../examples/scheduler/src/main.ts";
 import { childrenAt } from "../support/lock-queue.ts";
 import { ownChroot, printed } from "./support.ts";
@@ -17,4 +21,16 @@ test("the leader election example handles each event once and in order when its 
   expect(last?.id).not.toBe(first?.id);
   expect(last?.token).toBeGreaterThan(first?.token ?? 0n);
   expect(await childrenAt(client, "/leaders/feed")).toEqual([]);
+});
+
+test("the leader election example continues after the response to a saved position is lost", async () => {
+  await using server = await EmbeddedServer.start();
+  await using client = await connect(server.connectString);
+  const handled: number[] = [];
+  const handle = ({ position }: { readonly position: number }): void => {
+    if (handled.push(position) === 1) server.failNext({ op: "multi", path: "/feed-position", when: "after" });
+    if (position === 3) void client.drain();
+  };
+  await consume(client, { id: "a", feed: orders, handle });
+  expect(handled).toEqual([1, 2, 3]);
 });
