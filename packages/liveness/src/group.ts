@@ -12,6 +12,7 @@ import {
   signalOptionNames,
   stoppable,
   unknownStat,
+  untilClosed,
   validatePath,
 } from "@quorate/core/internal";
 import { type CallOptions, EphemeralNode, ignoreNoNode, type KeepOptions, withDeadline } from "@quorate/core/recipe";
@@ -84,7 +85,7 @@ export class Group {
     options: { readonly signal?: AbortSignal | undefined } = {},
   ): AsyncIterableIterator<GroupEvent, void, undefined> {
     checkOptions(options, signalOptionNames, { op: "watch", path: this.path });
-    return stoppable(options.signal, (signal) => this.#watch(signal));
+    return stoppable(options.signal, (signal) => untilClosed(this.#client, this.#watch(signal)));
   }
 
   async *#watch(signal: AbortSignal): AsyncGenerator<GroupEvent, void, undefined> {

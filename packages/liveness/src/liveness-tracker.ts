@@ -3,7 +3,7 @@ import type { Stat } from "@quorate/core";
 /**
  * - `alive`: the process's znode exists.
  * - `suspected`: the process's current state is unknown. Either this client is disconnected, is on a read-only server
- *   or is retrying a read, or the znode was deleted less than `graceMs` ago.
+ *   or is retrying a read, or the znode was deleted and no server has confirmed its absence after `graceMs` yet.
  * - `dead`: the znode does not exist.
  */
 export type LifeStatus = "alive" | "suspected" | "dead";
@@ -27,7 +27,7 @@ interface TrackedNode {
   stat: Stat | undefined;
   /** When the znode was first seen, or when its deletion was seen. */
   since: number;
-  /** When the process counts as dead. Undefined while its znode exists. */
+  /** When the grace period ends. Undefined while its znode exists. */
   deadAt: number | undefined;
   /** Set if only a read-only server has reported the znode as missing. That server may be out of date. */
   isUnproven?: boolean;
@@ -42,7 +42,7 @@ export class LivenessTracker {
   readonly #nodes = new Map<string, TrackedNode>();
   /** The processes that may have an unreported change, in order of arrival. */
   readonly #dirty = new Set<string>();
-  /** The processes that are gone but not reported dead yet, the earliest death first. */
+  /** The processes that are gone but not confirmed dead yet, the earliest death first. */
   readonly #dying = new Set<string>();
   #suspectedSince: number | undefined;
 
@@ -95,24 +95,32 @@ export class LivenessTracker {
     }
   }
 
-  /** The time when the next missing process counts as dead. */
+  /** The earliest end of a grace period among the unconfirmed deaths. */
   get nextDeathAt(): number | undefined {
     const [first] = this.#dying;
     return first === undefined ? undefined : this.#nodes.get(first)?.deadAt;
   }
 
-  /** The oldest unreported change. */
-  next(now: number): Liveness | undefined {
+  /** The missing processes whose grace period has ended. They are `suspected` until `confirmDeath()`. */
+  *overdue(now: number): Generator<string, void, undefined> {
     for (const path of this.#dying) {
-      if ((this.#nodes.get(path)?.deadAt ?? now) > now) break;
-      this.#dying.delete(path);
-      this.#dirty.add(path);
+      if (!this.#isOverdue(path, now)) return;
+      yield path;
     }
+  }
+
+  /** Records that the znode was missing in a read that began at `readAt`. Ignored if the process has returned since. */
+  confirmDeath(path: string, readAt: number): void {
+    if (this.#isOverdue(path, readAt) && this.#dying.delete(path)) this.#dirty.add(path);
+  }
+
+  /** The oldest unreported change. */
+  next(): Liveness | undefined {
     for (const path of this.#dirty) {
       this.#dirty.delete(path);
       const node = this.#nodes.get(path);
       if (node === undefined) continue;
-      const liveness = this.#livenessOf(path, node, now);
+      const liveness = this.#livenessOf(path, node);
       if (liveness.status === node.reported?.status && liveness.since === node.reported.since) continue;
       node.reported = liveness;
       return liveness;
@@ -126,9 +134,13 @@ export class LivenessTracker {
     this.#dying.delete(path);
   }
 
-  #livenessOf(path: string, { stat, since, deadAt, isUnproven }: TrackedNode, now: number): Liveness {
+  #isOverdue(path: string, now: number): boolean {
+    return (this.#nodes.get(path)?.deadAt ?? Number.POSITIVE_INFINITY) <= now;
+  }
+
+  #livenessOf(path: string, { stat, since, deadAt, isUnproven }: TrackedNode): Liveness {
     if (isUnproven === true && !this.isCertain) return { path, status: "suspected", since, stat };
-    if (deadAt !== undefined) return { path, status: deadAt <= now ? "dead" : "suspected", since, stat };
+    if (deadAt !== undefined) return { path, status: this.#dying.has(path) ? "suspected" : "dead", since, stat };
     if (this.#suspectedSince === undefined) return { path, status: "alive", since, stat };
     return { path, status: "suspected", since: this.#suspectedSince, stat };
   }

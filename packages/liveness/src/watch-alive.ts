@@ -1,11 +1,13 @@
 import type { CacheChange, CachedNode, Client, Stat } from "@quorate/core";
 import {
+  catchNoAuth,
   checkClient,
   checkNumber,
   checkOptions,
   clampDelay,
   defineCallOptions,
   invalidArgument,
+  isPermanentError,
   Notifier,
   type OptionNames,
   onStaleChange,
@@ -13,7 +15,9 @@ import {
   peekState,
   stoppable,
   timers,
+  transientRetryDelayMs,
   unknownStat,
+  untilClosed,
   validatePath,
 } from "@quorate/core/internal";
 import type { Liveness } from "./liveness-tracker.ts";
@@ -24,7 +28,8 @@ export interface WatchAliveOptions {
   readonly mode?: "node" | "children" | undefined;
   /**
    * Milliseconds for which a process stays `suspected` after its znode is deleted, so that it can return after a
-   * session expiry. Default 0: it is `dead` immediately.
+   * session expiry. It is then `dead` as soon as a server with a quorum confirms that the znode is still missing.
+   * Default 0: it is `dead` immediately.
    */
   readonly graceMs?: number | undefined;
   /** Ends the iteration. */
@@ -47,7 +52,7 @@ const aliveOptions: OptionNames<WatchAliveOptions> = defineCallOptions({ mode: t
  * ```
  *
  * @throws InvalidArgumentError; NoAuthError, during iteration, if the parent has to be listed and the client has no
- *   read permission
+ *   read permission; a permanent ServerError, during iteration, from the confirmation of a death
  */
 export function watchAlive(
   client: Client,
@@ -61,7 +66,7 @@ export function watchAlive(
   const context = { op: "watchAlive", path };
   if (mode !== "node" && mode !== "children") throw invalidArgument("mode", '"node" or "children"', mode, context);
   checkNumber("graceMs", graceMs, { min: 0, max: Number.POSITIVE_INFINITY }, context);
-  return stoppable(signal, (inner) => watch(client, path, { mode, graceMs, signal: inner }));
+  return stoppable(signal, (inner) => untilClosed(client, watch(client, path, { mode, graceMs, signal: inner })));
 }
 
 interface ResolvedOptions {
@@ -86,17 +91,34 @@ async function* watch(
 
   const onChange = (change: CacheChange): void => record(change, tracker, !client.readOnly);
   const changes = new BackgroundReader(cache.changes({ signal }), onChange, wakeup);
+  // One confirmation runs at a time, in the background. The loop starts each retry, so that no timer outlives it.
+  let confirmNotBefore = Number.NEGATIVE_INFINITY;
+  let failure: { readonly error: unknown } | undefined;
+  const confirm = async (now: number): Promise<void> => {
+    confirmNotBefore = Number.POSITIVE_INFINITY;
+    await confirmDeaths(client, path, tracker, signal).catch((error: unknown) => {
+      if (isPermanentError(error) && !cache.stale) failure = { error };
+      else if (!signal.aborted) client.logger.debug(`failed to confirm a death at ${path}; retrying`, { error });
+    });
+    // Either a request has failed, or a process has returned and the cache has not noticed that yet.
+    const mustRetry = (tracker.nextDeathAt ?? Number.POSITIVE_INFINITY) <= now;
+    confirmNotBefore = mustRetry ? timers.performance.now() + transientRetryDelayMs : now;
+    wakeup.notify();
+  };
   while (!changes.hasEnded) {
     // After a reconnect, the cache is current before the tracker has received all of its changes. Wait for them, or a
     // process that died during the disconnect could be reported as alive.
     const isRecovering = !tracker.isCertain && !cache.stale;
     if (isRecovering) await new Promise<void>((resolve) => timers.setImmediate(resolve));
     if (changes.hasEnded || peekState(client) === "closed") break;
+    if (failure !== undefined) throw failure.error;
     const now = timers.performance.now();
     tracker.setCertain(!cache.stale, now);
-    const liveness = tracker.next(now);
+    const waitMs = Math.max(tracker.nextDeathAt ?? Number.POSITIVE_INFINITY, confirmNotBefore) - now;
+    if (waitMs <= 0 && tracker.isCertain) void confirm(now);
+    const liveness = tracker.next();
     if (liveness === undefined) {
-      await waitForNotification(wakeup, (tracker.nextDeathAt ?? Number.POSITIVE_INFINITY) - now);
+      await waitForNotification(wakeup, waitMs > 0 ? waitMs : Number.POSITIVE_INFINITY);
     } else {
       // Children often have unique names, so the tracker would grow forever if it kept the dead ones.
       if (mode === "children" && liveness.status === "dead") tracker.forget(liveness.path);
@@ -104,6 +126,27 @@ async function* watch(
     }
   }
   await changes.end;
+}
+
+/**
+ * Asks a server about each process whose grace period has ended. A timer proves nothing: the process may have returned
+ * while this client was blocked, or cut off without knowing it. And the cache of a busy group is never up to date.
+ */
+async function confirmDeaths(
+  client: Client,
+  root: string,
+  tracker: LivenessTracker,
+  signal: AbortSignal,
+): Promise<void> {
+  const now = timers.performance.now();
+  // A sync covers only the reads of its own session, and a deposed leader still responds to a plain one.
+  const { session } = client;
+  await session.sync(root, { quorum: true, signal });
+  const checks = Array.from(tracker.overdue(now), async (path) => {
+    const stat = await catchNoAuth(session.exists(path, { signal }));
+    if (stat === undefined && !client.readOnly) tracker.confirmDeath(path, now);
+  });
+  await Promise.all(checks);
 }
 
 function record(change: CacheChange, tracker: LivenessTracker, isProven: boolean): void {

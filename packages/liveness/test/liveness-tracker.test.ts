@@ -2,10 +2,11 @@ import { describe, expect, it } from "vitest";
 import { stat } from "../../../test/support/fake/stat.ts";
 import { LivenessTracker } from "../src/liveness-tracker.ts";
 
-/** All unreported changes, as `path status since`. */
+/** Confirms the overdue deaths, and returns all unreported changes as `path status since`. */
 function changes(tracker: LivenessTracker, now: number): string[] {
+  for (const path of tracker.overdue(now)) tracker.confirmDeath(path, now);
   const reported: string[] = [];
-  for (let change = tracker.next(now); change !== undefined; change = tracker.next(now)) {
+  for (let change = tracker.next(); change !== undefined; change = tracker.next()) {
     reported.push(`${change.path} ${change.status} ${change.since}`);
   }
   return reported;
@@ -28,13 +29,13 @@ describe("LivenessTracker", () => {
   it("reports a znode that never existed as dead, regardless of graceMs", () => {
     const tracker = new LivenessTracker(1_000);
     tracker.gone("/a", 10);
-    expect(tracker.next(10)).toEqual({ path: "/a", status: "dead", since: 10, stat: undefined });
+    expect(tracker.next()).toEqual({ path: "/a", status: "dead", since: 10, stat: undefined });
   });
 
   it("reports an unreadable znode as alive, and no change when it becomes readable", () => {
     const tracker = new LivenessTracker(0);
     tracker.seen("/a", undefined, 10);
-    expect(tracker.next(10)).toEqual({ path: "/a", status: "alive", since: 10, stat: undefined });
+    expect(tracker.next()).toEqual({ path: "/a", status: "alive", since: 10, stat: undefined });
     tracker.seen("/a", stat({ czxid: 1 }), 20);
     tracker.seen("/a", undefined, 30);
     expect(changes(tracker, 30)).toEqual([]);
@@ -88,6 +89,16 @@ describe("LivenessTracker", () => {
     tracker.gone("/b", 20);
     tracker.setCertain(true, 20);
     expect(changes(tracker, 20)).toEqual(["/b dead 20", "/a alive 0"]);
+  });
+
+  it("confirmDeath() ignores a read that began before the process returned and left again", () => {
+    const tracker = new LivenessTracker(100);
+    tracker.seen("/a", stat({ czxid: 1 }), 0);
+    tracker.gone("/a", 0);
+    tracker.seen("/a", stat({ czxid: 2 }), 110);
+    tracker.gone("/a", 120);
+    tracker.confirmDeath("/a", 100);
+    expect(changes(tracker, 130)).toEqual(["/a suspected 120"]);
   });
 
   it("forget() drops a path's unreported changes", () => {
