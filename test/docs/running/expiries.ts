@@ -109,6 +109,13 @@ const serves = (name: string): Expiry =>
     },
   });
 
+/** The sample leads, and handles a request at the address that it has proclaimed. */
+const leaderResponds: Step = ({ client }) =>
+  eventually(async () => {
+    const data = (await new LeaderLatch(client, "/leaders/orders").leader())?.data;
+    return data instanceof Uint8Array && (await fetch(new TextDecoder().decode(data))).ok;
+  });
+
 /** The page at `address` shows a znode that was created after the expiry. */
 export const inspects = (address: (stdout: string) => URL): Expiry => {
   const lists = async ({ client }: Stage, running: RunningProcess, name: string): Promise<void> => {
@@ -214,6 +221,15 @@ export const expiries: Readonly<Record<string, Expiry>> = {
   "docs/recipes/leader.md#run-something-as-leader": keeps("/leaders/feed/", requests()),
   "docs/recipes/leader.md#leader-election": leadsAgain,
   "docs/recipes/leader.md#finding-the-leader": reports(leads("/leaders/feed"), "newcomer"),
+  "docs/reference/leader.md#forward-a-request-to-the-leader": { ready: leaderResponds, continues: leaderResponds },
+  "docs/reference/liveness.md#clean-up-after-dead-members": keeps("/groups/gateways/", {
+    ready: (stage) => stage.hasEphemerals("/leaders/cleanup/"),
+    continues: async ({ client }, running) => {
+      await client.create("/connections/gone");
+      await running.waitForOutput("cleaned up after gone");
+      expect(await client.children("/connections")).toHaveLength(1);
+    },
+  }),
   "docs/recipes/liveness.md#liveness": keeps(
     "/groups/workers/",
     reports(joins("/groups/workers/newcomer"), "newcomer"),
