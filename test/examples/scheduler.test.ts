@@ -34,3 +34,15 @@ test("the leader election example continues after the response to a saved positi
   await consume(client, { id: "a", feed: orders, handle });
   expect(handled).toEqual([1, 2, 3]);
 });
+
+test("the leader election example repeats an event whose handler has failed", async () => {
+  await using server = await EmbeddedServer.start();
+  await using client = await connect(server.connectString, { logger: false });
+  const handled: number[] = [];
+  const handle = ({ position }: { readonly position: number }): void => {
+    if (handled.push(position) === 2) throw new Error("the database is down");
+    if (position === 3) void client.drain();
+  };
+  await consume(client, { id: "a", feed: orders, handle });
+  expect(handled).toEqual([1, 2, 2, 3]);
+});

@@ -1,4 +1,4 @@
-import { type Client, ConnectionLossError } from "@quorate/core";
+import type { Client } from "@quorate/core";
 import { LeaderLatch, type Term } from "@quorate/leader";
 import type { Feed, FeedEvent } from "./feed.ts";
 
@@ -8,7 +8,7 @@ export interface ConsumerOptions {
   readonly id: string;
   readonly feed: Feed;
   /**
-   * Must be idempotent: after a crash, the next leader repeats the events whose position was not saved. Pass
+   * Must be idempotent: after a failure, the next leader repeats the events whose position was not saved. Pass
    * `term.signal` to slow calls, and `term.fencingToken` to any system that the handler writes to.
    */
   readonly handle: (event: FeedEvent, term: Term) => Promise<void> | void;
@@ -16,10 +16,9 @@ export interface ConsumerOptions {
 
 /** Consumes the feed in one process at a time, until the client drains. The next leader resumes at the saved position. */
 export async function consume(client: Client, { id, feed, handle }: ConsumerOptions): Promise<void> {
-  await new LeaderLatch(client, "/leaders/feed", { id }).run(async (term) => {
-    while (!(await client.exists(positionPath))) {
-      await term.transaction().create(positionPath, "0").commit().catch(ignoreConnectionLoss);
-    }
+  // After an error, such as a lost response, the latch hands over and rejoins the election after a backoff.
+  await new LeaderLatch(client, "/leaders/feed", { id, onError: "restart" }).run(async (term) => {
+    if (!(await client.exists(positionPath))) await term.transaction().create(positionPath, "0").commit();
     const { data } = await client.get(positionPath);
     let position = Number(Buffer.from(data ?? []).toString());
 
@@ -29,12 +28,7 @@ export async function consume(client: Client, { id, feed, handle }: ConsumerOpti
       await handle(event, term);
       position = event.position;
       // The transaction is fenced, so a former leader cannot overwrite its successor's position.
-      await term.transaction().set(positionPath, String(position)).commit().catch(ignoreConnectionLoss);
+      await term.transaction().set(positionPath, String(position)).commit();
     }
   });
-}
-
-/** An error would end `run()`. The write may not have been applied, but the next one replaces it. */
-function ignoreConnectionLoss(error: unknown): void {
-  if (!(error instanceof ConnectionLossError)) throw error;
 }

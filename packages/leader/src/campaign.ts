@@ -1,4 +1,5 @@
 import { type Client, type Session, SessionExpiredError, type SuspendedPolicy } from "@quorate/core";
+import { leaseStatus } from "@quorate/core/internal";
 import {
   acquireLease,
   type NodeLease,
@@ -74,7 +75,8 @@ async function contend(
   try {
     // If this candidate had to wait, a candidate with a higher priority may have joined since the last listing.
     yields ??= mustYield(await retryInSession(session, () => session.children(queue.directory), signal));
-    if (!yields) return lease;
+    // The process may have been paused past its deadline during that read.
+    if (!yields && leaseStatus(lease) === "held") return lease;
   } catch (error) {
     await lease[Symbol.asyncDispose]();
     throw error;

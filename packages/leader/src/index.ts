@@ -1,4 +1,5 @@
 export {
+  type Backoff,
   type CallOptions,
   Client,
   type Data,

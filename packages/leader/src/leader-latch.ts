@@ -1,5 +1,6 @@
 import {
   AbortedError,
+  type Backoff,
   type Client,
   ClosedError,
   type Data,
@@ -8,6 +9,8 @@ import {
   type SuspendedPolicy,
 } from "@quorate/core";
 import {
+  type BackoffOptions,
+  backoffMs,
   callOptionNames,
   checkClient,
   checkOptions,
@@ -16,16 +19,21 @@ import {
   defineOptions,
   drainOf,
   invalidArgument,
+  isPlainObject,
   isRelease,
   logLateError,
   type OptionNames,
   onceAborted,
+  pause,
   peekState,
   resolveDrainTimeoutMs,
+  resolveRestarts,
   settledSignal,
   signalOptionNames,
   stoppable,
   suspendedPolicy,
+  timers,
+  untilClosed,
   validatePath,
   waitForCallback,
   waitForStop,
@@ -59,8 +67,7 @@ export interface LeaderLatchOptions {
    * waiting candidates with a higher one. The current leader is never preempted. Default: the candidate never yields,
    * and other candidates treat its priority as 0.
    *
-   * The check for a higher priority costs one round trip. A preferred candidate that resigns but keeps contending is
-   * soon elected again: to stay out of the election, it must leave the loop.
+   * The check for a higher priority costs one round trip.
    */
   readonly priority?: number | undefined;
   /**
@@ -69,6 +76,17 @@ export interface LeaderLatchOptions {
    * 30 000.
    */
   readonly drainTimeoutMs?: number | undefined;
+  /**
+   * What happens when the callback of `run()` throws during its term. With `restart`, the latch logs the error, aborts
+   * `term.signal`, resigns, and rejoins the election after a backoff. Default: `stop`, which makes `run()` reject.
+   * It does not apply to `terms()`, whose loop body is the caller's own code.
+   */
+  readonly onError?: "stop" | "restart" | undefined;
+  /**
+   * The delays before the latch rejoins after an error: with a `priority`, at least 500 ms. Requires
+   * `onError: "restart"`. The delay returns to `initialMs` after the callback has run for `maxMs`.
+   */
+  readonly backoff?: Backoff | undefined;
 }
 
 const latchOptions: OptionNames<LeaderLatchOptions> = defineOptions({
@@ -76,7 +94,22 @@ const latchOptions: OptionNames<LeaderLatchOptions> = defineOptions({
   onSuspended: true,
   priority: true,
   drainTimeoutMs: true,
+  onError: true,
+  backoff: true,
 });
+
+/** Paces a latch that resigns: candidates that all fail would spin, and a preferred one would win again immediately. */
+const rejoinIntervalMs = 500;
+
+/** The `onError` or `backoff` of a class instance may serve another purpose, so there an invalid value is ignored. */
+function restartBackoffOf(options: LeaderLatchOptions, path: string): BackoffOptions | undefined {
+  try {
+    return resolveRestarts(options, undefined, { op: "latch", path });
+  } catch (error) {
+    if (isPlainObject(options)) throw error;
+    return undefined;
+  }
+}
 
 /**
  * A candidate in a leader election. Of all candidates with the same path, at most one leads at a time.
@@ -105,6 +138,8 @@ export class LeaderLatch {
   readonly #queue: WaitQueue;
   readonly #campaign: Campaign;
   readonly #drainTimeoutMs: number;
+  readonly #restartBackoff: BackoffOptions | undefined;
+  readonly #minRejoinDelayMs: number;
   /** Aborts when the client has closed. */
   #closed: AbortSignal | undefined;
   #isContending = false;
@@ -122,6 +157,8 @@ export class LeaderLatch {
       throw invalidArgument("priority", "an integer", priority, { op: "latch", path });
     }
     this.#drainTimeoutMs = resolveDrainTimeoutMs(options.drainTimeoutMs, { op: "latch", path });
+    this.#restartBackoff = restartBackoffOf(options, path);
+    this.#minRejoinDelayMs = priority === undefined ? 0 : rejoinIntervalMs;
     this.path = path;
     this.id = id;
     this.#client = client;
@@ -159,7 +196,8 @@ export class LeaderLatch {
   /**
    * Runs `callback` as the leader, and resigns afterwards. Resolves with the callback's result if it returns during its
    * term. If the term is lost or resigned earlier, `term.signal` aborts. `run()` then waits for the callback, discards
-   * its result, logs its error, and calls it again in the next term.
+   * its result, logs its error, and calls it again in the next term. With `onError: "restart"`, it also calls a
+   * failed callback again in the next term.
    *
    * An abort of `signal` aborts `term.signal`. The lease stays valid until the callback has ended, or for at most
    * `drainTimeoutMs`. Then the latch resigns, and the call rejects with AbortedError.
@@ -167,9 +205,9 @@ export class LeaderLatch {
    * `client.drain()` has the effect of an abort of `signal`. A call without a `signal` expects no AbortedError, so it
    * resolves with undefined instead, whatever the callback's type is.
    *
-   * @param options `timeoutMs` limits each wait for leadership; `signal` aborts the whole call
-   * @throws the callback's error if it fails during its term; TimeoutError, AbortedError, ClosedError; the errors of
-   *   `terms()`
+   * @param options `timeoutMs` limits each wait for leadership, without the backoff; `signal` aborts the whole call
+   * @throws the callback's error if it fails during its term, unless `onError` is `restart`; TimeoutError,
+   *   AbortedError, ClosedError; the errors of `terms()`
    */
   async run<T>(callback: (term: Term) => Promise<T> | T, options: CallOptions = {}): Promise<T> {
     checkOptions(options, callOptionNames, { op: "run", path: this.path });
@@ -213,15 +251,17 @@ export class LeaderLatch {
     options: { readonly signal?: AbortSignal | undefined } = {},
   ): AsyncIterableIterator<Leader | undefined, void, undefined> {
     checkOptions(options, signalOptionNames, { op: "observe", path: this.path });
-    return stoppable(options.signal, (signal) => observeLeader(this.#client, this.#queue, signal));
+    const client = this.#client;
+    return stoppable(options.signal, (signal) => untilClosed(client, observeLeader(client, this.#queue, signal)));
   }
 
   /**
    * Publishes data as the leader. `leader()` and `observe()` return it until the term ends. The write is fenced: the
-   * servers apply it only during the term.
+   * servers apply it only during the term. After a connection loss it is retried twice, unless a later call has
+   * replaced it.
    *
-   * @throws LeaseLostError if this latch is not the leader, and nothing was written; ConnectionLossError
-   *   (`outcome: "unknown"`); TimeoutError, AbortedError
+   * @throws LeaseLostError if this latch is not the leader; ConnectionLossError (`outcome: "unknown"`) after the
+   *   retries; TimeoutError, AbortedError
    */
   async proclaim(data: Data, options?: CallOptions): Promise<void> {
     if (this.#term === undefined) {
@@ -233,7 +273,8 @@ export class LeaderLatch {
 
   /**
    * Ends the current term, if there is one. Its signal aborts before the next candidate becomes the leader. If
-   * `terms()` or `run()` is active, this latch rejoins at the end of the queue.
+   * `terms()` or `run()` is active, this latch rejoins at the end of the queue after its callback has ended: at most
+   * once in 500 ms, and with a `priority` only after 500 ms.
    *
    * @throws ServerError, such as NoAuthError
    */
@@ -251,19 +292,30 @@ export class LeaderLatch {
     stop: AbortSignal,
     timeoutMs: number | undefined,
   ): Promise<{ readonly result: T } | undefined> {
+    const backoff = this.#restartBackoff;
+    let failures = 0;
     let abandon = (): void => {};
     for await (const term of stoppable(stop, (signal) => this.#terms({ signal, timeoutMs }, () => abandon()))) {
       const abandoned = new Promise<void>((resolve) => {
         abandon = resolve;
       });
       const call = async (): Promise<T> => {
-        const result = await callback(term);
-        warnIfUncommitted(term, this.#subject, this.#client);
-        return result;
+        const startedAt = timers.performance.now();
+        try {
+          const result = await callback(term);
+          warnIfUncommitted(term, this.#subject, this.#client);
+          return result;
+        } finally {
+          if (timers.performance.now() - startedAt >= (backoff?.maxMs ?? 0)) failures = 0;
+        }
       };
       const running = call().catch((error: unknown) => {
-        if (!term.isLost) throw error;
-        logLateError(error, term.signal, this.#subject, this.#client.logger);
+        const { logger } = this.#client;
+        if (term.isLost) return logLateError(error, term.signal, this.#subject, logger);
+        if (backoff === undefined) throw error;
+        term.backoffMs = Math.max(Math.round(backoffMs(failures++, backoff)), this.#minRejoinDelayMs);
+        logger.error(`the callback of ${this.#subject} failed; rejoining in ${term.backoffMs} ms`, { error });
+        term.stepDown("its callback failed", error);
       });
       const result = await Promise.race([running, abandoned]);
       if (!term.isLost) return { result: result as T };
@@ -283,8 +335,18 @@ export class LeaderLatch {
       );
     }
     this.#isContending = true;
+    let rejoinedAt = Number.NEGATIVE_INFINITY;
     try {
-      for (;;) yield* this.#oneTerm(await this.#win(options), options.signal, abandon);
+      for (;;) {
+        const term = await this.#win(options);
+        yield* this.#oneTerm(term, options.signal, abandon);
+        if (!term.hasResigned) continue;
+        // The first resignation needs no timer, so a lone candidate leads again under a test's stopped clock.
+        const pacedMs = Math.max(rejoinedAt + rejoinIntervalMs - timers.performance.now(), this.#minRejoinDelayMs);
+        const delayMs = term.backoffMs || pacedMs;
+        if (delayMs > 0) await pause(delayMs, options.signal, this.#closed);
+        rejoinedAt = timers.performance.now();
+      }
     } catch (error) {
       if (peekState(this.#client) !== "closed" || !(error instanceof ClosedError)) throw error;
     } finally {
@@ -302,10 +364,10 @@ export class LeaderLatch {
       logger,
       ref: false,
     };
-    const isLoss = (): boolean => !isRelease(term.signal.reason);
+    const isLoss = (): boolean => term.hasResigned || !isRelease(term.signal.reason);
     const handOver = async (): Promise<void> => {
       term.requestStop(stop.reason);
-      // After a loss, `releaseIfLost()` logs the warning.
+      // After a loss or a resignation, `releaseIfLost()` logs the warning.
       if (await (isLoss() ? waitForStop({ ...wait, limitMs: wait.drainTimeoutMs }) : waitForCallback(wait))) return;
       await term[Symbol.asyncDispose]();
       abandon();
@@ -314,7 +376,8 @@ export class LeaderLatch {
     const releaseIfLost = async (): Promise<void> => {
       if (!isLoss()) return;
       this.#closed ??= settledSignal(this.#client.closed);
-      if (!(await waitForCallback({ ...wait, signal: this.#closed }))) await term[Symbol.asyncDispose]();
+      const effect = term.hasResigned ? "this process stays out of the election until it ends" : undefined;
+      if (!(await waitForCallback({ ...wait, signal: this.#closed, effect }))) await term[Symbol.asyncDispose]();
     };
     onceAborted(term.signal, () => void releaseIfLost());
     this.#term = term;

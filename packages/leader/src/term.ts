@@ -1,6 +1,6 @@
-import { type Data, type Lease, LeaseLostError } from "@quorate/core";
-import { bytesOf, LeaseLoss, LeaseView, leaseStatus } from "@quorate/core/internal";
-import { type CallOptions, type NodeLease } from "@quorate/core/recipe";
+import { ConnectionLossError, type Data, type Lease, LeaseLostError } from "@quorate/core";
+import { bytesOf, LeaseLoss, LeaseView, leaseStatus, timers } from "@quorate/core/internal";
+import { type CallOptions, type NodeLease, withDeadline } from "@quorate/core/recipe";
 
 /**
  * One period of leadership, as a lease. As with any lease, `signal` aborts with a LeaseLostError when the term is lost.
@@ -21,13 +21,22 @@ export interface Term extends Lease {
   resign(): Promise<void>;
 }
 
+/** A call of `proclaim()`, linked to the following call of its term. */
+interface ProclaimCall {
+  readonly succeeded: Promise<boolean>;
+  next?: ProclaimCall;
+}
+
 export class LatchTerm extends LeaseView implements Term {
   readonly ended: Promise<void>;
+  /** The delay before the latch rejoins, if the callback has failed. */
+  backoffMs = 0;
   readonly #lease: NodeLease;
   readonly #directory: string;
   readonly #loss = new LeaseLoss();
   #resolveEnded: () => void = () => {};
   #resignedError: LeaseLostError | undefined;
+  #lastProclaim: ProclaimCall | undefined;
 
   constructor(lease: NodeLease, directory: string) {
     super(lease);
@@ -53,23 +62,51 @@ export class LatchTerm extends LeaseView implements Term {
     return leaseStatus(this) === "lost" || this.#loss.error !== undefined;
   }
 
+  get hasResigned(): boolean {
+    return this.#resignedError !== undefined;
+  }
+
   override assertHeld(): void {
     if (this.#resignedError !== undefined) throw this.#resignedError;
     super.assertHeld();
   }
 
-  async proclaim(data: Data, options?: CallOptions): Promise<void> {
-    const bytes = bytesOf(data, { op: "proclaim", path: this.#directory });
-    const proclamation = encodeProclamation(this.fencingToken, bytes);
-    await this.transaction().set(this.#directory, proclamation).commit(options);
+  async proclaim(data: Data, options: CallOptions = {}): Promise<void> {
+    const context = { op: "proclaim", path: this.#directory };
+    const proclamation = encodeProclamation(this.fencingToken, bytesOf(data, context));
+    const write = (inner: CallOptions) => this.transaction().set(this.#directory, proclamation).commit(inner);
+    const retry = async (error: unknown, inner: CallOptions): Promise<void> => {
+      if (!isLostWrite(error)) throw error;
+      // A retry must not undo a later call.
+      for (let later = call.next; later !== undefined; later = later.next) if (await later.succeeded) return;
+      await write(inner);
+    };
+    const startedAt = timers.performance.now();
+    const writing = write(options).catch((error: unknown) => {
+      if (!isLostWrite(error)) throw error;
+      const timeoutMs =
+        options.timeoutMs && Math.max(0, Math.round(startedAt + options.timeoutMs - timers.performance.now()));
+      // Only two retries, because a server closes the connection at each request above its `jute.maxbuffer`.
+      return withDeadline({ signal: options.signal, timeoutMs }, context, (inner) =>
+        retry(error, inner).catch((next: unknown) => retry(next, inner)),
+      );
+    });
+    const call: ProclaimCall = { succeeded: writing.then(() => true).catch(() => false) };
+    if (this.#lastProclaim !== undefined) this.#lastProclaim.next = call;
+    this.#lastProclaim = call;
+    await writing;
   }
 
   resign(): Promise<void> {
-    if (this.#loss.error === undefined) {
-      this.#resignedError = this.#releasedError("is no longer held: it was resigned");
-      this.#abort(this.#resignedError);
-    }
+    this.stepDown("it was resigned");
     return this.release();
+  }
+
+  /** Like `resign()`, but the caller releases the lease. */
+  stepDown(reason: string, cause?: unknown): void {
+    if (this.#loss.error !== undefined) return;
+    this.#resignedError = this.#releasedError(`is no longer held: ${reason}`, cause);
+    this.#abort(this.#resignedError);
   }
 
   /** Aborts `signal` and resolves `ended`, but keeps the lease. */
@@ -89,6 +126,10 @@ export class LatchTerm extends LeaseView implements Term {
   #abort(reason: LeaseLostError): void {
     this.#loss.record(reason, this.#resolveEnded);
   }
+}
+
+function isLostWrite(error: unknown): boolean {
+  return error instanceof ConnectionLossError && error.outcome === "unknown";
 }
 
 /**

@@ -19,6 +19,9 @@ it.each<[string, string, () => unknown]>([
   ["latch", "onSuspended must be", () => latch({ onSuspended: "ignore" })],
   ["latch", "priority must be an integer, got 1.5", () => latch({ priority: 1.5 })],
   ["latch", "drainTimeoutMs must be", () => latch({ drainTimeoutMs: -1 })],
+  ["latch", 'onError must be "stop" or "restart"', () => latch({ onError: "retry" })],
+  ["latch", 'option "backoff" requires onError: "restart"', () => latch({ backoff: {} })],
+  ["latch", "backoff.maxMs must be", () => latch({ onError: "restart", backoff: { maxMs: -1 } })],
   ["terms", 'has no option "typo"', () => latch().terms(typo)],
   ["run", 'has no option "typo"', () => latch().run(() => {}, typo)],
   ["leader", 'has no option "typo"', () => latch().leader(typo)],
@@ -28,3 +31,14 @@ it.each<[string, string, () => unknown]>([
   const error = { code: "INVALID_ARGUMENT", op, message: expect.stringContaining(message) };
   await expect(async () => call()).rejects.toMatchObject(error);
 });
+
+it.each([{ onError() {} }, { backoff: 5 }, { backoff: {} }, { onError: "restart", backoff: "linear" }])(
+  "a latch accepts a class instance or inherited options with the unrelated fields %o",
+  (fields) => {
+    class Settings {
+      readonly id = "a";
+    }
+    expect(latch(Object.assign(new Settings(), fields)).id).toBe("a");
+    expect(latch(Object.create({ id: "a", ...fields })).id).toBe("a");
+  },
+);

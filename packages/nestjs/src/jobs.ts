@@ -29,7 +29,7 @@ const jobsKey = Symbol("Quorate jobs");
  * the leader.
  *
  * If the method throws, the module logs the error, resigns, and contends again after a delay that doubles from 1 s to
- * 30 s.
+ * 30 s. It does so with `onError: "stop"` too. With `onError: "restart"`, the latch's `backoff` replaces that delay.
  *
  * Startup fails if the class is request-scoped or transient. In a lazy-loaded module, for which Nest runs no hooks, the
  * method never starts. Two providers that inherit the method compete like two processes, and startup logs a warning.

@@ -5,9 +5,8 @@ import {
   checkNumber,
   defineCallOptions,
   defineOptions,
-  invalidArgument,
   type OptionNames,
-  resolveBackoff,
+  resolveRestarts,
   type SuspendedPolicy,
 } from "@quorate/core/internal";
 
@@ -111,17 +110,8 @@ export function resolveRecovery(
   id: string,
   context: { readonly op: string; readonly path: string },
 ): Recovery {
-  const {
-    onError = defaults.restartBackoff === undefined ? "stop" : "restart",
-    backoff,
-    rebalanceDelayMs = defaults.rebalanceDelayMs ?? 0,
-  } = options;
-  if (onError !== "stop" && onError !== "restart")
-    throw invalidArgument("onError", '"stop" or "restart"', onError, context);
-  const restartBackoff = (backoff === undefined && defaults.restartBackoff) || resolveBackoff(backoff, context);
-  if (onError === "stop" && backoff !== undefined) {
-    throw new InvalidArgumentError('option "backoff" requires onError: "restart"', context);
-  }
+  const { rebalanceDelayMs = defaults.rebalanceDelayMs ?? 0 } = options;
+  const restartBackoff = resolveRestarts(options, defaults.restartBackoff, context);
   checkNumber("rebalanceDelayMs", rebalanceDelayMs, { min: 0, max: maxDelayMs }, context);
   const idBytes = Buffer.byteLength(id);
   if (rebalanceDelayMs > 0 && idBytes > maxReservedIdBytes) {
@@ -131,7 +121,7 @@ export function resolveRecovery(
     );
   }
   return {
-    restartBackoff: onError === "restart" ? restartBackoff : undefined,
+    restartBackoff,
     rebalanceDelayMs: rebalanceDelayMs > 0 ? rebalanceDelayMs : undefined,
   };
 }

@@ -57,12 +57,14 @@ interface Handover extends Pick<StopWait, "ended" | "ref" | "signal"> {
   readonly drainTimeoutMs: number;
   /** Names the lease in the warning, such as `shard 3 of /shards`. */
   readonly subject: string;
+  /** Ends the warning. Default: `releasing its lease`. */
+  readonly effect?: string | undefined;
   readonly logger: Logger;
 }
 
 /** `waitForStop()` for a leader or a shard. Resolves when the lease may be released. */
 export function waitForCallback({ drainTimeoutMs: limitMs, subject, logger, ...wait }: Handover): Promise<boolean> {
-  const warning = `the callback of ${subject} did not stop within ${limitMs} ms; releasing its lease`;
+  const warning = `the callback of ${subject} did not stop within ${limitMs} ms; ${wait.effect ?? "releasing its lease"}`;
   return waitForStop({ ...wait, limitMs, onOverdue: () => logger.warn(warning) });
 }
 

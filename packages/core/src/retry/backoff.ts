@@ -1,6 +1,6 @@
 import { checkOptions, defineOptions, type OptionNames } from "../arguments/arguments.ts";
 import { checkNumber, invalidArgument } from "../arguments/ranges.ts";
-import type { CallTarget } from "../errors/client-errors.ts";
+import { type CallTarget, InvalidArgumentError } from "../errors/client-errors.ts";
 import { type RandomSource, systemRandom } from "../runtime/random.ts";
 
 export interface BackoffOptions {
@@ -60,4 +60,26 @@ export function resolveBackoff(backoff: Backoff = {}, context: CallTarget): Back
   if (maxMs !== undefined) checkNumber("backoff.maxMs", maxMs, { min: initialMs ?? 0, max: maxDelayMs }, context);
   const firstMs = initialMs ?? Math.min(1_000, maxMs ?? 1_000);
   return { initialMs: firstMs, maxMs: maxMs ?? Math.max(60_000, firstMs), jitter: 0.5 };
+}
+
+/**
+ * Validates the options `onError` and `backoff`.
+ *
+ * @param inherited the result for the constructor's options, if these are a call's
+ * @returns undefined if a failed callback does not run again
+ * @throws InvalidArgumentError
+ */
+export function resolveRestarts(
+  options: { readonly onError?: "stop" | "restart" | undefined; readonly backoff?: Backoff | undefined },
+  inherited: BackoffOptions | undefined,
+  context: CallTarget,
+): BackoffOptions | undefined {
+  const { onError = inherited === undefined ? "stop" : "restart", backoff } = options;
+  if (onError !== "stop" && onError !== "restart")
+    throw invalidArgument("onError", '"stop" or "restart"', onError, context);
+  const resolved = (backoff === undefined && inherited) || resolveBackoff(backoff, context);
+  if (onError === "stop" && backoff !== undefined) {
+    throw new InvalidArgumentError('option "backoff" requires onError: "restart"', context);
+  }
+  return onError === "restart" ? resolved : undefined;
 }

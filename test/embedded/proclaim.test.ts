@@ -1,0 +1,48 @@
+import { connect } from "@quorate/core";
+import { LeaderLatch } from "@quorate/leader";
+import { EmbeddedServer } from "@quorate/testing";
+import { describe, expect, it } from "vitest";
+
+/** Runs `callback` as the leader, and returns the data that the server then has. */
+async function proclaimedAfter(callback: (latch: LeaderLatch, server: EmbeddedServer) => Promise<unknown>) {
+  await using server = await EmbeddedServer.start({ maxRequestBytes: 65_536 });
+  await using client = await connect(server.connectString, { sessionTimeoutMs: 40_000 });
+  const latch = new LeaderLatch(client, "/leader");
+  return await latch.run(async () => {
+    await callback(latch, server);
+    return Buffer.from((await latch.leader())?.data ?? []).toString();
+  });
+}
+
+describe.for(["before", "after"] as const)("proclaim() with a connection loss %s the write", (when) => {
+  it("publishes its data after the reconnect", async () => {
+    const data = await proclaimedAfter((latch, server) => {
+      server.failNext({ op: "multi", when });
+      return latch.proclaim("first", { timeoutMs: 60_000 });
+    });
+    expect(data).toBe("first");
+  });
+
+  it("does not undo a later call", async () => {
+    const data = await proclaimedAfter((latch, server) => {
+      server.failNext({ op: "multi", when });
+      return Promise.all(["first", "second", "third"].map((each) => latch.proclaim(each)));
+    });
+    expect(data).toBe("third");
+  });
+
+  it("publishes its own data if the later call is rejected", async () => {
+    const data = await proclaimedAfter((latch, server) => {
+      server.failNext({ op: "multi", when });
+      return Promise.all([latch.proclaim("first"), expect(latch.proclaim("x".repeat(2 ** 21))).rejects.toThrow()]);
+    });
+    expect(data).toBe("first");
+  });
+});
+
+it("proclaim() rejects if the server closes the connection at each attempt", async () => {
+  const data = await proclaimedAfter((latch) =>
+    expect(latch.proclaim("x".repeat(100_000))).rejects.toMatchObject({ code: "CONNECTION_LOSS" }),
+  );
+  expect(data).toBe("");
+});
