@@ -7,7 +7,6 @@ import {
   clampDelay,
   defineCallOptions,
   invalidArgument,
-  isPermanentError,
   Notifier,
   type OptionNames,
   onStaleChange,
@@ -20,6 +19,7 @@ import {
   untilClosed,
   validatePath,
 } from "@quorate/core/internal";
+import { isPermanentError } from "@quorate/core/recipe";
 import type { Liveness } from "./liveness-tracker.ts";
 import { LivenessTracker } from "./liveness-tracker.ts";
 

@@ -1,5 +1,6 @@
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
+import { ErrorCode } from "@quorate/protocol";
 import { beforeEach, describe, expect, it, vi } from "vitest";
 import { type Consumer, consume } from "../../../test/support/fake/consume.ts";
 import type { ZnodeTree } from "../../../test/support/fake/znode-tree.ts";
@@ -193,6 +194,87 @@ describe.each([
     await watcher.take();
     await opened.client.close();
     expect([await watcher.take(), vi.getTimerCount()]).toEqual([[], 0]);
+  });
+});
+
+describe("watchAlive() at the end of graceMs", () => {
+  /** Deletes `count` watched children, from `/w/0` on. Their `graceMs` of 100 has just begun. */
+  async function watchMissing(count = 1, options?: WatchAliveOptions): Promise<Consumer<Liveness>> {
+    const paths = Array.from({ length: count }, (_, index) => tree.create(`/w/${index}`).path);
+    const watcher = watch("/w", { mode: "children", graceMs: 100, ...options });
+    await watcher.take();
+    for (const path of paths) tree.delete(path);
+    await watcher.take();
+    opened.driver.session.takeLog();
+    return watcher;
+  }
+
+  it("yields dead after a disconnect only for the process that has not returned", async () => {
+    const watcher = await watchMissing(2);
+    await opened.driver.session.disconnect();
+    tree.create("/w/0");
+    expect(await statuses(watcher, 200)).toEqual([]);
+    await opened.driver.session.connect();
+    expect((await statuses(watcher)).sort()).toEqual(["/w/0 alive", "/w/1 dead"]);
+  });
+
+  it.each([0, 1])("waits for a quorum if the server turns read-only after %i responses", async (responses) => {
+    const watcher = await watchMissing();
+    await vi.advanceTimersByTimeAsync(100);
+    await opened.driver.session.serve(responses);
+    await reconnect(true);
+    expect(await statuses(watcher, 1_000)).toEqual([]);
+    await reconnect(false);
+    expect(await statuses(watcher, 500)).toEqual(["/w/0 dead"]);
+  });
+
+  it("yields dead in the next session if the session expires during the confirmation", async () => {
+    const watcher = await watchMissing();
+    await vi.advanceTimersByTimeAsync(100);
+    await opened.driver.session.expire();
+    expect(await statuses(watcher, 500)).toEqual([]);
+    await opened.driver.session.connect();
+    expect(await statuses(watcher)).toEqual(["/w/0 dead"]);
+  });
+
+  it("checks a process that has returned unreadable every 500 ms, and yields the other deaths", async () => {
+    const watcher = await watchMissing(2);
+    tree.createUnreadable("/w/0");
+    expect(await statuses(watcher, 100)).toEqual(["/w/1 dead"]);
+    opened.driver.session.takeLog();
+    expect([await statuses(watcher, 499), opened.driver.session.takeLog()]).toEqual([[], []]);
+    tree.delete("/w/0");
+    expect(await statuses(watcher, 1)).toEqual(["/w/0 dead"]);
+  });
+
+  it("confirms 1,000 deaths with one sync and one read each", async () => {
+    const watcher = await watchMissing(1_000);
+    expect((await watcher.take(100)).filter(({ status }) => status === "dead")).toHaveLength(1_000);
+    expect(opened.driver.session.takeLog()).toHaveLength(1_001);
+  });
+
+  it("rejects if the confirmation fails with a permanent error", async () => {
+    const watcher = await watchMissing();
+    await vi.advanceTimersByTimeAsync(100);
+    await opened.driver.session.respondWithError(ErrorCode.BAD_ARGUMENTS);
+    expect([await watcher.take(), tree.watched]).toEqual([[], []]);
+    await expect(watcher.loop.promise).rejects.toMatchObject({ code: "BAD_ARGUMENTS" });
+  });
+
+  it("ends and sends no read if the signal aborts during the confirmation", async () => {
+    const stop = new AbortController();
+    const watcher = await watchMissing(1, { signal: stop.signal });
+    await vi.advanceTimersByTimeAsync(100);
+    stop.abort();
+    expect([await watcher.take(1_000), watcher.loop.state]).toEqual([[], "done"]);
+    expect(opened.driver.session.takeLog()).not.toContain("exists /w/0");
+  });
+
+  it("ends and leaves no timer if the client closes during the confirmation", async () => {
+    const watcher = await watchMissing();
+    await vi.advanceTimersByTimeAsync(100);
+    await opened.client.close();
+    expect([await watcher.take(), watcher.loop.state, vi.getTimerCount()]).toEqual([[], "done", 0]);
   });
 });
 
