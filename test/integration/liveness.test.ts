@@ -319,6 +319,22 @@ describe("watchAlive", () => {
     expect(words).toEqual(["node alive", "node suspected", "node dead"]);
   });
 
+  test("with graceMs, reports a death while the other members keep updating their data", async () => {
+    const group = new Group(client, path);
+    const leaver = await group.join("leaver");
+    const others = await Promise.all(Array.from({ length: 30 }, (_, index) => group.join(`busy-${index}`)));
+    const words = collectStatuses(watchAlive(observer, path, { mode: "children", graceMs: 100 }));
+    await eventually(() => words.length === others.length + 1);
+    const stop = new AbortController();
+    const updates = others.map(async (member) => {
+      for (let load = 0; !stop.signal.aborted; load++) await member.set(String(load));
+    });
+    const death = leaver.close().then(() => eventually(() => words.includes("leaver dead")));
+    await Promise.all([death.finally(() => stop.abort()), ...updates]);
+    expect(words.filter((word) => word.endsWith("dead"))).toEqual(["leaver dead"]);
+    expect(await seen(leaver.path)).toBeUndefined();
+  });
+
   test("in children mode, reports each child", async () => {
     const group = new Group(client, path);
     await using a = await group.join("a");
