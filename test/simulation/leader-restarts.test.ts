@@ -17,6 +17,7 @@ function election(world: World) {
     const log: string[] = [];
     const record = (message: string): void => void log.push(message);
     const client = await connect(connectString, { logger: { ...silentLogger, warn: record, error: record } });
+    log.length = 0; // the server was still starting
     const latch = new LeaderLatch(client, "/leader", options);
     const terms: { term: Term; at: number }[] = [];
     const lead = (term: Term): unknown => {
