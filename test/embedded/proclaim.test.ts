@@ -31,6 +31,16 @@ describe.for(["before", "after"] as const)("proclaim() with a connection loss %s
     expect(data).toBe("third");
   });
 
+  it("is not retried if a later call may have been applied", async () => {
+    await proclaimedAfter(async (latch, server) => {
+      const controller = new AbortController();
+      void server.failNext({ op: "multi", when }).settled.then(() => controller.abort());
+      const calls = [latch.proclaim("first"), latch.proclaim("second", { signal: controller.signal })];
+      const unknown = { reason: { outcome: "unknown" } };
+      expect(await Promise.allSettled(calls)).toMatchObject([unknown, unknown]);
+    });
+  });
+
   it("publishes its own data if the later call is rejected", async () => {
     const data = await proclaimedAfter((latch, server) => {
       server.failNext({ op: "multi", when });

@@ -3,6 +3,7 @@ import { LeaderLatch, type LeaderLatchOptions, type Term } from "@quorate/leader
 import { simulate, type World } from "@quorate/testing/simulation";
 import { describe, expect, it } from "vitest";
 import { silentLogger } from "../../packages/core/src/diagnostics/logger.ts";
+import type { SimulatedWorld } from "../../packages/testing/src/simulation/world.ts";
 import { runs } from "./support/runs.ts";
 
 const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
@@ -40,6 +41,12 @@ describe('run() with onError: "restart"', () => {
       expect(broken.log).toEqual([expect.stringMatching(/leadership \/leader failed; rejoining in \d+ ms/)]);
       expect(broken.terms[0]?.term.signal.reason).toMatchObject({ reason: "released", cause: failure });
       expect((await healthy.latch.participants()).map(({ id }) => id)).toEqual(["b", "a"]);
+    }));
+
+  it("warns and uses the default delays if an inherited backoff is invalid", () =>
+    simulate(runs(1), async (world) => {
+      const { log } = await election(world)(Object.create({ onError: "restart", backoff: 5 }), fail);
+      expect(log).toEqual([expect.stringContaining("default backoff"), expect.stringContaining("rejoining")]);
     }));
 
   it.for([fail, resign])("doubles the delay, and resets it after a long term that ends with %o", (end) =>
@@ -116,7 +123,7 @@ it.for([6, 10, 14, 18, 22, 26, 30, 34])(
         const latch = await open();
         for await (const _ of latch.terms()) if (!latch.isLeader) expiredTerms += 1;
       });
-      world.network.link(members[0]?.host ?? "", second.host).delayMs = 10;
+      (world as SimulatedWorld).network.link(members[0]?.host ?? "", second.host).delayMs = 10;
       await world.run("1s");
       await first.resign();
       await world.run(delayMs);

@@ -102,12 +102,14 @@ const latchOptions: OptionNames<LeaderLatchOptions> = defineOptions({
 const rejoinIntervalMs = 500;
 
 /** The `onError` or `backoff` of a class instance may serve another purpose, so there an invalid value is ignored. */
-function restartBackoffOf(options: LeaderLatchOptions, path: string): BackoffOptions | undefined {
+function restartBackoffOf(options: LeaderLatchOptions, path: string, { logger }: Client): BackoffOptions | undefined {
   try {
     return resolveRestarts(options, undefined, { op: "latch", path });
   } catch (error) {
     if (isPlainObject(options)) throw error;
-    return undefined;
+    if (options.onError !== "restart") return undefined;
+    logger.warn(`latch ${path} uses the default backoff`, { error });
+    return resolveRestarts({ onError: "restart" }, undefined, { op: "latch", path });
   }
 }
 
@@ -157,7 +159,7 @@ export class LeaderLatch {
       throw invalidArgument("priority", "an integer", priority, { op: "latch", path });
     }
     this.#drainTimeoutMs = resolveDrainTimeoutMs(options.drainTimeoutMs, { op: "latch", path });
-    this.#restartBackoff = restartBackoffOf(options, path);
+    this.#restartBackoff = restartBackoffOf(options, path, client);
     this.#minRejoinDelayMs = priority === undefined ? 0 : rejoinIntervalMs;
     this.path = path;
     this.id = id;
@@ -257,8 +259,8 @@ export class LeaderLatch {
 
   /**
    * Publishes data as the leader. `leader()` and `observe()` return it until the term ends. The write is fenced: the
-   * servers apply it only during the term. After a connection loss it is retried twice, unless a later call has
-   * replaced it.
+   * servers apply it only during the term. After a connection loss it is retried twice, unless a later call may
+   * have replaced it.
    *
    * @throws LeaseLostError if this latch is not the leader; ConnectionLossError (`outcome: "unknown"`) after the
    *   retries; TimeoutError, AbortedError

@@ -1,5 +1,13 @@
 import { ConnectionLossError, type Data, type Lease, LeaseLostError } from "@quorate/core";
-import { bytesOf, LeaseLoss, LeaseView, leaseStatus, timers } from "@quorate/core/internal";
+import {
+  bytesOf,
+  hasUnknownOutcome,
+  LeaseLoss,
+  LeaseView,
+  leaseStatus,
+  timers,
+  withOutcome,
+} from "@quorate/core/internal";
 import { type CallOptions, type NodeLease, withDeadline } from "@quorate/core/recipe";
 
 /**
@@ -23,7 +31,7 @@ export interface Term extends Lease {
 
 /** A call of `proclaim()`, linked to the following call of its term. */
 interface ProclaimCall {
-  readonly succeeded: Promise<boolean>;
+  readonly outcome: Promise<"applied" | "not-applied" | "unknown">;
   next?: ProclaimCall;
 }
 
@@ -78,8 +86,12 @@ export class LatchTerm extends LeaseView implements Term {
     const retry = async (error: unknown, inner: CallOptions): Promise<void> => {
       if (!isLostWrite(error)) throw error;
       // A retry must not undo a later call.
-      for (let later = call.next; later !== undefined; later = later.next) if (await later.succeeded) return;
-      await write(inner);
+      for (let later = call.next; later !== undefined; later = later.next) {
+        const outcome = await later.outcome;
+        if (outcome === "applied") return;
+        if (outcome === "unknown") throw error;
+      }
+      await write(inner).catch((next: unknown) => Promise.reject(withOutcome(next, "unknown")));
     };
     const startedAt = timers.performance.now();
     const writing = write(options).catch((error: unknown) => {
@@ -91,7 +103,12 @@ export class LatchTerm extends LeaseView implements Term {
         retry(error, inner).catch((next: unknown) => retry(next, inner)),
       );
     });
-    const call: ProclaimCall = { succeeded: writing.then(() => true).catch(() => false) };
+    const call: ProclaimCall = {
+      outcome: writing.then(
+        () => "applied",
+        (error: unknown) => (hasUnknownOutcome(error) ? "unknown" : "not-applied"),
+      ),
+    };
     if (this.#lastProclaim !== undefined) this.#lastProclaim.next = call;
     this.#lastProclaim = call;
     await writing;

@@ -101,6 +101,7 @@ describe.concurrent("the sample that forwards to the leader", () => {
     });
     await using follower = start(forwarder, stage);
     await eventually(async () => (await call(follower)) === "201");
+    expect(await call(follower, "/", { headers: { trailer: "x-checksum" } })).toBe("201");
     expect(await call(follower, "/reset")).toBe("503");
     expect(await call(follower, "/hang")).toBe("503");
     await expect(call(follower, "/partial")).rejects.toThrow(TypeError);
