@@ -39,6 +39,9 @@ const names: OptionNames<ShutdownOptions> = defineCallOptions({
 
 const defaultTimeoutMs = 28_000;
 
+/** How long before the deadline each step must end, in shares of up to a second, so that the later ones have time. */
+const reservedShares = { drain: 3, requests: 2, hooks: 1, holds: 1, close: 0 };
+
 const context = { op: "shutdown", options: names };
 
 interface Owner {
@@ -85,38 +88,38 @@ export class Shutdown {
   async #run(timeoutMs: number, minDurationMs: number): Promise<void> {
     const client = this.#client;
     const servers = this.#apps.map((app) => new ClosingServer(app));
-    // The last three steps each keep some time: the last requests, the close hooks, and the end of the session.
     const stepMs = Math.min(1_000, timeoutMs / 8);
     const deadline = timers.performance.now() + timeoutMs;
-    const msBefore = (steps: number): number =>
-      Math.max(0, Math.round(deadline - steps * stepMs - timers.performance.now()));
+    const msLeftFor = (step: keyof typeof reservedShares): number =>
+      Math.max(0, Math.round(deadline - reservedShares[step] * stepMs - timers.performance.now()));
 
     // Without a registration, drain() does not wait for a load balancer.
-    const serving = this.#apps.some(({ server }) => server.listening) && pause(Math.min(minDurationMs, msBefore(3)));
-    await Promise.all([client.drain({ timeoutMs: msBefore(3), minDurationMs }), serving]);
+    const serving =
+      this.#apps.some(({ server }) => server.listening) && pause(Math.min(minDurationMs, msLeftFor("drain")));
+    await Promise.all([client.drain({ timeoutMs: msLeftFor("drain"), minDurationMs }), serving]);
 
     // A close hook may close the database that a holder still needs.
     const holds = holdsOf(client);
     holds.maxAgeMs = Number.isFinite(timeoutMs) ? timeoutMs : defaultTimeoutMs;
     // But a hold may also end only with its connection, so the hooks keep half of the time.
-    const keptMs = Math.floor(Math.min(msBefore(3), holds.maxAgeMs) / 2);
-    if (servers.length > 0) await holds.waitForCurrent(() => msBefore(3) - keptMs);
+    const keptMs = Math.floor(Math.min(msLeftFor("drain"), holds.maxAgeMs) / 2);
+    if (servers.length > 0) await holds.waitForCurrent(() => msLeftFor("drain") - keptMs);
 
-    await ClosingServer.flush(servers, () => msBefore(3) > 0);
+    await ClosingServer.flush(servers, () => msLeftFor("drain") > 0);
     const failed = (error: unknown): void => client.logger.error("shutdown() failed to close a server", { error });
     const closed = Promise.all(servers.map((server) => server.close(stepMs / 4).catch(failed)));
-    if (!(await resolvesWithin(msBefore(2), closed))) {
+    if (!(await resolvesWithin(msLeftFor("requests"), closed))) {
       client.logger.warn(`shutdown() is closing the remaining HTTP connections, to end within ${timeoutMs} ms`);
       for (const server of servers) server.cutConnections();
-      await resolvesWithin(msBefore(1), closed);
+      await resolvesWithin(msLeftFor("hooks"), closed);
     }
 
-    const held = listNames(await holds.end(() => msBefore(1)));
+    const held = listNames(await holds.end(() => msLeftFor("holds")));
     const advice = "Stop timers and consumers first, abort waiting calls, and release a lifelong lock before the call";
     if (held !== "") client.logger.warn(`shutdown() is ending the session; still held: ${held}. ${advice}`);
     // An earlier close() keeps its own timeout, which may be longer.
-    const closing = client.close({ timeoutMs: Math.min(2_000, msBefore(0)) });
-    await resolvesWithin(msBefore(0), closing);
+    const closing = client.close({ timeoutMs: Math.min(2_000, msLeftFor("close")) });
+    await resolvesWithin(msLeftFor("close"), closing);
   }
 }
 
