@@ -1,7 +1,7 @@
 import type { BeforeApplicationShutdown, OnApplicationShutdown, OnModuleDestroy } from "@nestjs/common";
-import type { ModulesContainer } from "@nestjs/core";
-import { type Client, InvalidArgumentError } from "@quorate/core";
-import { pause, timers } from "@quorate/core/internal";
+import type { HttpAdapterHost, ModulesContainer } from "@nestjs/core";
+import { type Client, type HttpServer, InvalidArgumentError } from "@quorate/core";
+import { ClosingServer, holdsOf, listNames, pause, realTimers, timers, untilAborted } from "@quorate/core/internal";
 import { componentsOf, transientsOf } from "./container.ts";
 import { type Job, jobsOf, warnOfSharedPaths } from "./jobs.ts";
 import type { LockRunner } from "./lock-runner.ts";
@@ -12,6 +12,12 @@ import { attachRunner } from "./with-lock.ts";
 const maxDeregistrationMs = 5_000;
 /** The time that a call gets even if `shutdownTimeoutMs` is used up: enough to acquire a free lock. */
 const graceMs = 1_000;
+/** Without a timeout, a lock that is older than this counts as held for the life of the process. */
+const lifelongMs = 28_000;
+/** Tests call `app.close()` in a hook that has 5 s, and may have left a lock held. */
+const maxWaitWithoutSignalMs = 3_000;
+/** How long a new connection has to send its request when the server closes. */
+const firstRequestMs = 250;
 
 /**
  * Starts the jobs of one application, and shuts down in order: drains the client, waits for the locks, closes the
@@ -20,17 +26,22 @@ const graceMs = 1_000;
 export class Lifecycle {
   readonly #client: Client;
   readonly #locks: LockRunner;
+  readonly #http: HttpAdapterHost;
   readonly #running = new RunningCalls();
   readonly #stop = new AbortController();
   readonly #serverClosed = new AbortController();
   #jobs: readonly Job[] | undefined;
   #remainingMs: number;
+  #hasSignal = false;
+  #closingServer: ClosingServer | undefined;
+  #holdsTimeout: Promise<undefined> | undefined;
   #firstHooks: object | undefined;
   #drained: Promise<void> | undefined;
   #requestsEnded: Promise<void> | undefined;
   #closed: Promise<void> | undefined;
 
-  constructor(client: Client, locks: LockRunner, shutdownTimeoutMs: number) {
+  constructor(client: Client, locks: LockRunner, shutdownTimeoutMs: number, http: HttpAdapterHost) {
+    this.#http = http;
     this.#client = client;
     this.#locks = locks;
     this.#remainingMs = shutdownTimeoutMs;
@@ -79,8 +90,13 @@ export class Lifecycle {
         this.#drained ??= this.#drain();
         return this.#drained;
       },
-      beforeApplicationShutdown: () => {
-        if (hooks !== this.#firstHooks) this.#requestsEnded = this.#limitRequests();
+      beforeApplicationShutdown: (signal?: string) => {
+        this.#hasSignal ||= signal !== undefined;
+        if (hooks === this.#firstHooks) return;
+        // Nest closes the server next. close() needs timers, which a test may have stopped.
+        if (this.#hasSignal) void this.#closingServer?.close(firstRequestMs);
+        else this.#closingServer?.shortenKeepAlive();
+        this.#requestsEnded = this.#limitRequests();
       },
       onApplicationShutdown: () => (hooks === this.#firstHooks ? this.#finishLockedCalls() : this.#close()),
     };
@@ -89,6 +105,10 @@ export class Lifecycle {
 
   async #drain(): Promise<void> {
     const timeoutMs = this.#remainingMs;
+    holdsOf(this.#client).maxAgeMs = Number.isFinite(timeoutMs) ? timeoutMs : lifelongMs;
+    const server: HttpServer | undefined = this.#http.httpAdapter?.getHttpServer();
+    const close = (): Promise<void> => untilAborted(this.#serverClosed.signal);
+    if (server?.prependListener !== undefined) this.#closingServer = new ClosingServer({ server, close });
     this.#locks.limitWaits(Math.max(timeoutMs, graceMs));
     const drained = this.#client.drain({ timeoutMs, minDurationMs: Math.min(maxDeregistrationMs, timeoutMs / 2) });
     // Also ends the backoff of a job that has failed.
@@ -111,11 +131,14 @@ export class Lifecycle {
     this.#locks.abandon();
   }
 
-  /** The application closes its database in `onApplicationShutdown()`, so running methods have to end before that. */
+  /** The application closes its database in `onApplicationShutdown()`, so holders have to end before that. */
   async #finishLockedCalls(): Promise<void> {
     this.#serverClosed.abort();
     await this.#requestsEnded;
-    await this.#spend(this.#locks.finish(this.#remainingMs, graceMs));
+    const released = this.#limitHolds(holdsOf(this.#client).waitForCurrent(countdown(this.#remainingMs)));
+    await this.#spend(Promise.all([this.#locks.finish(this.#remainingMs, graceMs), released]));
+    // A timer may have called a locked method while only the other holders were running.
+    if (this.#remainingMs > 0) await this.#spend(this.#locks.finish(this.#remainingMs, graceMs));
   }
 
   #close(): Promise<void> {
@@ -124,10 +147,23 @@ export class Lifecycle {
   }
 
   async #closeClient(): Promise<void> {
-    await this.#locks.finish(this.#remainingMs);
+    await this.#spend(this.#locks.finish(this.#remainingMs));
+    const holds = holdsOf(this.#client);
+    await this.#limitHolds(holds.end(countdown(this.#remainingMs)));
+    const held = listNames(await holds.end(() => 0));
     const names = [...this.#running.names, ...this.#locks.calls.names].join(", ");
-    if (names !== "") this.#client.logger.warn(`closing the client after shutdownTimeoutMs; still running: ${names}`);
+    const left = `${names && ` after shutdownTimeoutMs; still running: ${names}`}${held && `; still held: ${held}`}`;
+    if (left !== "") this.#client.logger.warn(`closing the client${left}`);
     await this.#client.close();
+  }
+
+  /** Without a signal, both waits for the holds share one limit. It runs in real time, because a test may stop the clock. */
+  #limitHolds<T>(waiting: Promise<T>): Promise<T | undefined> {
+    if (this.#hasSignal) return waiting;
+    this.#holdsTimeout ??= new Promise((resolve) => {
+      realTimers.setTimeout(() => resolve(undefined), maxWaitWithoutSignalMs).unref();
+    });
+    return Promise.race([waiting, this.#holdsTimeout]);
   }
 
   /** Counts the wait against `shutdownTimeoutMs`. The time in the application's own hooks does not count. */
@@ -136,4 +172,9 @@ export class Lifecycle {
     await waiting;
     this.#remainingMs = Math.max(0, this.#remainingMs - (timers.performance.now() - startedAt));
   }
+}
+
+function countdown(ms: number): () => number {
+  const end = timers.performance.now() + ms;
+  return () => end - timers.performance.now();
 }

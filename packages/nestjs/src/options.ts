@@ -7,9 +7,10 @@ export interface QuorateModuleOptions extends ConnectOptions {
   /** The connect string: `host:port,host:port/chroot`, or an array of servers. */
   readonly servers: string | readonly string[];
   /**
-   * The total time in milliseconds that shutdown waits for `client.drain()` and for decorated methods. After that, the
-   * module logs the methods that are still running and closes the client, which aborts their leases. A registered
-   * instance keeps serving for the first half of this time, at most for 5 s. Default 10,000.
+   * The total time in milliseconds that shutdown waits for `client.drain()`, for decorated methods, and for the
+   * client's other locks and taken items (without a signal, at most 3 s for those). After that, the module logs what is
+   * still running or held and closes the client, which aborts the leases. A registered instance keeps serving for the
+   * first half of this time, at most for 5 s. Default 10,000.
    *
    * The HTTP server gets at least 1 s for its requests. If the time ends there, calls that wait for a lock reject with
    * AbortedError. Calls that hold a lock get one more second; then the client closes early, and they reject too.

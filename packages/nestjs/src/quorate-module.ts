@@ -5,7 +5,7 @@ import {
   Inject,
   type Provider,
 } from "@nestjs/common";
-import { ModulesContainer } from "@nestjs/core";
+import { HttpAdapterHost, ModulesContainer } from "@nestjs/core";
 import { Client, connect, InvalidArgumentError } from "@quorate/core";
 import { Mutex } from "@quorate/lock";
 import { countProviders, onCreationFailure, pinHookOrder } from "./container.ts";
@@ -158,10 +158,16 @@ const providers: Provider[] = [
   },
   {
     provide: Lifecycle,
-    inject: [Client, lockRunner, resolvedOptions, ModulesContainer],
-    useFactory(client: Client, locks: LockRunner, options: ResolvedOptions | undefined, modules: ModulesContainer) {
+    inject: [Client, lockRunner, resolvedOptions, ModulesContainer, HttpAdapterHost],
+    useFactory(
+      client: Client,
+      locks: LockRunner,
+      options: ResolvedOptions | undefined,
+      modules: ModulesContainer,
+      http: HttpAdapterHost,
+    ) {
       if (options === undefined) return undefined;
-      const lifecycle = new Lifecycle(client, locks, options.shutdownTimeoutMs);
+      const lifecycle = new Lifecycle(client, locks, options.shutdownTimeoutMs, http);
       pinHookOrder(modules, QuorateModule, QuorateJobsModule);
       onCreationFailure(modules, () => lifecycle.abandon());
       return lifecycle;

@@ -72,11 +72,15 @@ export class ClosingServer {
     return [...this.#responses].some(({ writableEnded }) => writableEnded);
   }
 
+  /** Ends the connections of the requests that began before the shutdown. A timeout of 0 would keep them forever. */
+  shortenKeepAlive(): void {
+    this.#app.server.keepAliveTimeout = 1;
+  }
+
   /** @param firstRequestMs how long a new connection has to send its request */
   close(firstRequestMs: number): Promise<unknown> {
     const { server } = this.#app;
-    // For the requests that began before the call. 0 would disable the timeout.
-    server.keepAliveTimeout = 1;
+    this.shortenKeepAlive();
     const closeIdle = server.closeIdleConnections?.bind(server);
     if (closeIdle !== undefined) server.closeIdleConnections = () => void this.#whenIdle(firstRequestMs, closeIdle);
     return attempted(async () => this.#app.close()).finally(() => this.#ended.abort());
