@@ -26,7 +26,7 @@ x-service: &service
     context: ../..
     dockerfile: examples/compose/Dockerfile
   restart: unless-stopped
-  stop_grace_period: 15s
+  stop_grace_period: 30s # longer than the 28 s of client.shutdown()
   depends_on:
     zk1: { condition: service_healthy }
     zk2: { condition: service_healthy }

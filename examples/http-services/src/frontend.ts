@@ -14,7 +14,9 @@ export function startFrontend(options: Omit<ServiceOptions, "name" | "routes">):
       app.addHook("onClose", () => dispatcher.close());
       app.get<{ Params: { name: string } }>("/hello/:name", async ({ params }) => {
         const url = `http://greetings.service/greet?name=${encodeURIComponent(params.name)}`;
-        return (await fetch(url, { dispatcher })).json();
+        const response = await fetch(url, { dispatcher, signal: AbortSignal.timeout(10_000) });
+        if (!response.ok) throw new Error(`greetings responded with status ${response.status}`);
+        return response.json();
       });
     },
   });

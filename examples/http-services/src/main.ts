@@ -13,7 +13,10 @@ export async function main(servers: string): Promise<void> {
   console.log(`greetings ${first.id} and frontend ${frontend.id} are up`);
 
   const greet = async (): Promise<string> => {
-    const response = await fetch(pages.resolve(undefined, { path: "hello/Ada" }));
+    const response = await fetch(pages.resolve(undefined, { path: "hello/Ada" }), {
+      signal: AbortSignal.timeout(15_000),
+    });
+    if (!response.ok) throw new Error(`the frontend responded with status ${response.status}`);
     const body = (await response.json()) as { readonly from: string };
     console.log(JSON.stringify(body));
     return body.from;

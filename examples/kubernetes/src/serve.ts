@@ -66,7 +66,7 @@ async function logStates(): Promise<void> {
 
 await Promise.all([
   logStates(),
-  new LeaderLatch(client, "/leaders/orders").run(async (term) => {
+  new LeaderLatch(client, "/leaders/orders", { onError: "restart" }).run(async (term) => {
     log("term-started"); // start the leader's work here
     await term.ended;
     log("term-ended");

@@ -29,12 +29,12 @@ async function embedded(): Promise<Database> {
 }
 
 async function remote(url: string): Promise<Database> {
-  const { Client } = await import("pg");
-  const client = new Client(url);
-  await client.connect();
+  const { Pool } = await import("pg");
+  const pool = new Pool({ connectionString: url });
+  pool.on("error", (error) => console.error(error.message)); // or a closed idle connection ends the process
   return {
     query: async <Row>(sql: string, parameters: readonly (string | number)[] = []) =>
-      (await client.query(sql, [...parameters])).rows as Row[],
-    close: () => client.end(),
+      (await pool.query(sql, [...parameters])).rows as Row[],
+    close: () => pool.end(),
   };
 }

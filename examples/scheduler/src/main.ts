@@ -13,7 +13,7 @@ export async function main(servers: string): Promise<void> {
       handle: (event, term) => {
         console.log(`${id} handles ${event.data}, fencing token ${term.fencingToken}`);
         handled += 1;
-        if (handled === 3) void client.drain(); // a service does this on SIGTERM
+        if (handled === 3) void client.shutdown(); // a service does this on SIGTERM
       },
     });
     console.log(`${id} has shut down`);

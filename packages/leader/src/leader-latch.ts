@@ -126,9 +126,11 @@ function restartBackoffOf(options: LeaderLatchOptions, path: string, { logger }:
  *
  * @example
  * ```ts
- * const latch = new LeaderLatch(client, "/leaders/scheduler", { id: "worker-1" });
+ * const latch = new LeaderLatch(client, "/leaders/scheduler", { id: "worker-1", onError: "restart" });
  * await latch.run(async (term) => {
- *   await fetch("https://example.org/tick", { method: "POST", signal: term.signal });
+ *   console.log("leading"); // start the work here
+ *   await term.ended;
+ *   console.log("stopping"); // stop the work here, and await its end
  * });
  * ```
  */

@@ -85,7 +85,7 @@ const discoverOptions: OptionNames<DiscoverOptions> = defineCallOptions({
  * await registry.register({ name: "orders", port: 8080 });
  *
  * const orders = await registry.discover("orders");
- * const response = await orders.run((instance) => fetch(orders.resolve(instance, { path: "orders/1" })));
+ * await orders.run((instance) => console.log(orders.resolve(instance, { path: "orders/1" }))); // call it here
  * ```
  */
 export class ServiceRegistry<Payload = unknown, Input = never> implements AsyncDisposable {
