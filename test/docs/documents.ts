@@ -50,6 +50,23 @@ export function codeBlock(name: string, language = "ts"): CodeBlock {
   return block;
 }
 
+/** The `@example` blocks of all packages. */
+export function docstringExamples(): CodeBlock[] {
+  const paths = execFileSync("git", ["ls-files", "packages/*/src/*.ts"], { encoding: "utf8" }).trim().split("\n");
+  return paths.flatMap(examplesOf);
+}
+
+/** The `@example` blocks of one source file. */
+function examplesOf(path: string): CodeBlock[] {
+  const source = readFileSync(path, "utf8");
+  return [...source.matchAll(/@example\n +\* ```ts\n([^]*?) +\* ```/g)].map(({ 1: comment = "", index }) => ({
+    path,
+    name: path,
+    line: source.slice(0, index).split("\n").length + 2,
+    code: comment.replace(/^ +\* ?/gm, ""),
+  }));
+}
+
 export interface Link {
   /** The target file, relative to the document. Empty for a link within the document. */
   readonly file: string;

@@ -1,19 +1,6 @@
-import { execFileSync } from "node:child_process";
-import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { typeErrors } from "../compile.ts";
-import type { CodeBlock } from "../documents.ts";
-
-/** The `@example` blocks of one source file. */
-function examplesOf(path: string): CodeBlock[] {
-  const source = readFileSync(path, "utf8");
-  return [...source.matchAll(/@example\n +\* ```ts\n([^]*?) +\* ```/g)].map(({ 1: comment = "", index }) => ({
-    path,
-    name: path,
-    line: source.slice(0, index).split("\n").length + 2,
-    code: comment.replace(/^ +\* ?/gm, ""),
-  }));
-}
+import { type CodeBlock, docstringExamples } from "../documents.ts";
 
 /**
  * An example may use a connected `client`, and the exports of its own package and of the core, without declaring them.
@@ -32,8 +19,7 @@ async function withDeclarations(example: CodeBlock): Promise<CodeBlock> {
 }
 
 test("every @example of the packages type-checks", async () => {
-  const paths = execFileSync("git", ["ls-files", "packages/*/src/*.ts"], { encoding: "utf8" }).trim().split("\n");
-  const examples = await Promise.all(paths.flatMap(examplesOf).map(withDeclarations));
+  const examples = await Promise.all(docstringExamples().map(withDeclarations));
   expect(examples.length).toBeGreaterThan(20);
   expect(typeErrors(examples)).toEqual([]);
 });

@@ -1,3 +1,4 @@
+import type { Client, Lease } from "@quorate/core";
 import { LeaderLatch } from "@quorate/leader";
 import { Mutex } from "@quorate/lock";
 import { ServiceRegistry } from "@quorate/registry";
@@ -153,12 +154,11 @@ export const isDrained =
 
 /** The session expires while the service holds an item, a scheduled run and its registration, and waits for a lock. */
 function wholeService(): Expiry {
-  let releaseOrder: () => Promise<void>;
+  const orderLeases = new WeakMap<Client, Lease>(); // several tests run this concurrently
   return keeps("/schedules/close-books/", {
     replace: ["pause(1_000", "pause(600_000"],
     before: async ({ client }) => {
-      const lease = await new Mutex(client, "/locks/orders/16").acquire();
-      releaseOrder = () => lease.release();
+      orderLeases.set(client, await new Mutex(client, "/locks/orders/16").acquire());
       await new Queue(client, "/queues/invoices").put({ order: "16" });
       await new Schedule(client, "/schedules/close-books", { cron: "0 3 * * *" }).trigger();
     },
@@ -168,7 +168,7 @@ function wholeService(): Expiry {
       await running.waitForOutput("closing the books");
     },
     continues: async (stage, running) => {
-      await releaseOrder();
+      await orderLeases.get(stage.client)?.release();
       await serves("orders").continues(stage, running);
       await running.waitForOutput("invoice for order 17");
       await isDrained("/queues/invoices")(stage, running);

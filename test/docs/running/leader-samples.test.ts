@@ -25,7 +25,6 @@ const logRequests = preload(`
   subscribe("http.server.request.start", ({ request }) => console.log("received", request.url));
 `);
 
-/** Unlike `startBlock()`, does not rewrite the file, so replicas can start concurrently. */
 const start = (block: CodeBlock, { server }: Stage): RunningProcess =>
   new RunningProcess(process.execPath, [...logRequests, compiled.fileOf(block)], {
     env: { QUORATE_CONNECT: server.connectString, PORT: "0", POD_IP: "127.0.0.1" },

@@ -1,35 +1,63 @@
 import { once } from "node:events";
-import { readFile, writeFile } from "node:fs/promises";
+import { readFile } from "node:fs/promises";
 import { createServer, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
-import { expect, onTestFinished, test } from "vitest";
+import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test } from "vitest";
 import { eventually } from "../../support/eventually.ts";
 import type { RunningProcess } from "../../support/running-process.ts";
 import { CompiledBlocks } from "../compile.ts";
 import { codeBlock } from "../documents.ts";
-import { startPostgres } from "./postgresql-server.ts";
+import { type PostgresServer, startPostgres } from "./postgresql-server.ts";
 import { Stage } from "./stage.ts";
 import { startBlock } from "./start-block.ts";
 
 const name = "docs/recipes/fencing.md#fencing-in-postgresql";
 
-test("the PostgreSQL example rejects a frozen holder's write between the next holder's read and write", async () => {
-  await using database = await startPostgres();
-  await database.query(codeBlock(name, "sql").code);
-  const balance = (): Promise<string> => database.query("SELECT balance FROM accounts");
+const block = codeBlock(name);
+const path = "examples/nightly-job/src/database.ts";
+const nightlyJob = { path, name: path, line: 1, code: await readFile(path, "utf8") };
+let database: PostgresServer;
+const compiled = new CompiledBlocks([block, nightlyJob]);
+const scene = { env: () => ({ DATABASE_URL: database.url }) };
 
-  // A holder calls this service between its read and its write, and the test decides when it responds.
+beforeAll(async () => {
+  database = await startPostgres();
+});
+
+beforeEach(async () => {
+  await database.query(`DROP TABLE IF EXISTS accounts; ${codeBlock(name, "sql").code}`);
+});
+
+afterAll(async () => {
+  compiled[Symbol.dispose]();
+  await database[Symbol.asyncDispose]();
+});
+
+const balance = (): Promise<string> => database.query("SELECT balance FROM accounts");
+
+const closeConnections = (): Promise<string> =>
+  database.query(
+    "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE backend_type = 'client backend' AND pid <> pg_backend_pid()",
+  );
+
+/** A holder calls this service between its read and its write, and the test decides when it responds. */
+async function serveInterest(
+  stage: Stage,
+): Promise<{ responses: ServerResponse[]; start: () => Promise<RunningProcess> }> {
   const responses: ServerResponse[] = [];
   const service = createServer((_request, response) => responses.push(response)).listen(0, "127.0.0.1");
   onTestFinished(() => void service.close());
   await once(service, "listening");
-  const block = codeBlock(name);
-  using compiled = new CompiledBlocks([block]);
-  const file = compiled.fileOf(block);
   const address = `http://127.0.0.1:${(service.address() as AddressInfo).port}`;
-  await writeFile(file, (await readFile(file, "utf8")).replace("https://example.org", address));
+  // A holder waits for the test, however slow the machine is.
+  const edit = (code: string): string =>
+    code.replace("https://example.org", address).replace("timeout(10_000)", "timeout(300_000)");
+  return { responses, start: () => startBlock(compiled.fileOf(block), scene, stage, edit) };
+}
+
+test("the PostgreSQL example rejects a frozen holder's write between the next holder's read and write", async () => {
   await using stage = await Stage.open();
-  const start = (): Promise<RunningProcess> => startBlock(file, { env: () => ({ DATABASE_URL: database.url }) }, stage);
+  const { responses, start } = await serveInterest(stage);
 
   // The row's token is NULL for the first holder.
   await using frozen = await start();
@@ -54,4 +82,44 @@ test("the PostgreSQL example rejects a frozen holder's write between the next ho
   await using late = await start();
   expect(await late.result).toMatchObject({ status: 1, stderr: expect.stringContaining("account 17 does not exist") });
   expect(await database.query("SELECT balance, token FROM accounts")).toBe("110|1000000000000000");
+});
+
+test.for([
+  { status: 200, body: '{"interest":1}', stored: "101", stderr: /^$/ },
+  { status: 503, body: '{"message":"unavailable"}', stored: "100", stderr: /status 503/ },
+])("the PostgreSQL example leaves a numeric balance at $stored after status $status", async (row) => {
+  await database.query("ALTER TABLE accounts ALTER balance TYPE numeric");
+  await using stage = await Stage.open();
+  const { responses, start } = await serveInterest(stage);
+  await using holder = await start();
+  (await eventually(() => responses[0])).writeHead(row.status).end(row.body);
+  expect((await holder.result).stderr).toMatch(row.stderr);
+  expect(await balance()).toBe(row.stored);
+});
+
+test("the PostgreSQL example writes after the database has closed its idle connection", async () => {
+  await using stage = await Stage.open();
+  const { responses, start } = await serveInterest(stage);
+  await using holder = await start();
+  const response = await eventually(() => responses[0]);
+  await closeConnections();
+  await holder.waitForOutput("terminating connection");
+  response.end('{"interest":1}');
+  expect(await holder.result).toMatchObject({ status: 0 });
+  expect(await balance()).toBe("101");
+});
+
+test("examples/nightly-job queries after the database has closed its idle connection", async () => {
+  const main = `
+    const database = await openDatabase();
+    setInterval(() => {}, 60_000);
+    process.once("SIGUSR2", async () => console.log(await database.query("select name from reports")));
+    console.log("idle");`;
+  await using stage = await Stage.open();
+  await using job = await startBlock(compiled.fileOf(nightlyJob), scene, stage, (code) => code + main);
+  await job.waitForOutput("idle");
+  await closeConnections();
+  await job.waitForOutput("terminating connection");
+  job.kill("SIGUSR2");
+  await job.waitForOutput("[ { name: 'sales' } ]");
 });

@@ -21,6 +21,8 @@ export class Stage implements AsyncDisposable {
   requests = 0;
   /** While true, that service sends no response to new requests: their callers stay in the middle of their work. */
   isStalled = false;
+  /** The status of that service's responses. */
+  status = 200;
   readonly #web: Server;
 
   private constructor(
@@ -38,6 +40,7 @@ export class Stage implements AsyncDisposable {
     web.on("request", (_request, response) => {
       this.requests += 1;
       if (this.isStalled) return;
+      response.statusCode = this.status;
       setTimeout(() => response.setHeader("content-type", "application/json").end('{"from":"the stand-in"}'), answerMs);
     });
   }
