@@ -14,8 +14,8 @@ describe.for(["10.4.22", "11.2.8", "12.6.3"])("NestJS %s", (version) => {
     );
     const nest = ["common", "core", "platform-express", "platform-fastify"];
     consumer = await Consumer.install(Object.fromEntries(own.map(({ name, file }) => [name, `file:${file}`])));
-    // Without --engine-strict: NestJS 12 supports Node.js 20, but its dependency file-type declares 22.
-    await consumer.run("npm", "install", ...nest.map((name) => `@nestjs/${name}@${version}`));
+    // NestJS 12 supports Node.js 20, but its dependency file-type declares 22.
+    await consumer.run("npm", "install", "--no-engine-strict", ...nest.map((name) => `@nestjs/${name}@${version}`));
     await consumer.write("app.mjs", await readFile(new URL("nestjs/app.mjs", import.meta.url), "utf8"));
   });
 

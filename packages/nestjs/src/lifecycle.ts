@@ -136,9 +136,11 @@ export class Lifecycle {
     this.#serverClosed.abort();
     await this.#requestsEnded;
     const released = this.#limitHolds(holdsOf(this.#client).waitForCurrent(countdown(this.#remainingMs)));
-    await this.#spend(Promise.all([this.#locks.finish(this.#remainingMs, graceMs), released]));
-    // A timer may have called a locked method while only the other holders were running.
-    if (this.#remainingMs > 0) await this.#spend(this.#locks.finish(this.#remainingMs, graceMs));
+    await this.#spend(this.#locks.finish(this.#remainingMs, graceMs));
+    const methodsMs = this.#remainingMs;
+    await this.#spend(released);
+    // A timer may have called a locked method during that wait, which must not have used up the method's time.
+    if (methodsMs > 0) await this.#spend(this.#locks.finish(methodsMs, graceMs));
   }
 
   #close(): Promise<void> {

@@ -12,6 +12,9 @@ export interface QuorateModuleOptions extends ConnectOptions {
    * still running or held and closes the client, which aborts the leases. A registered instance keeps serving for the
    * first half of this time, at most for 5 s. Default 10,000.
    *
+   * A lock without a decorator is awaited only until it is this old. A locked method that starts during that wait can
+   * add up to this time again.
+   *
    * The HTTP server gets at least 1 s for its requests. If the time ends there, calls that wait for a lock reject with
    * AbortedError. Calls that hold a lock get one more second; then the client closes early, and they reject too.
    *

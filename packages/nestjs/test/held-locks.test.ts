@@ -5,7 +5,7 @@ import { Client } from "@quorate/core";
 import { Mutex } from "@quorate/lock";
 import { WithLock } from "@quorate/nestjs";
 import { expect, test } from "vitest";
-import { contenders, gate, logged, quorate, start } from "./support.ts";
+import { contenders, logged, quorate, start } from "./support.ts";
 
 const withoutTimeout = () => ({ imports: [quorate({ shutdownTimeoutMs: 3_600_000 })] });
 
@@ -27,15 +27,13 @@ test("close() with a signal waits longer than 3 s for a lock", async () => {
   expect(logged).toEqual([]);
 });
 
-test("close() also waits for a locked method that starts while it waits for another lock", async () => {
+test("close() finishes a locked method that starts while another lock uses up the timeout", async () => {
   const events: string[] = [];
-  const started = gate();
   @Injectable()
   class Ledger {
     @WithLock("/locks/ledger")
     async transfer(): Promise<void> {
-      started.open();
-      await sleep(300);
+      await sleep(3_000);
       events.push("credit");
     }
 
@@ -43,10 +41,10 @@ test("close() also waits for a locked method that starts while it waits for anot
       events.push("database closes");
     }
   }
-  const app = await start({ ...withoutTimeout(), providers: [Ledger] });
-  const lease = await new Mutex(app.get(Client), "/locks/a").acquire();
+  const app = await start({ imports: [quorate({ shutdownTimeoutMs: 4_000 })], providers: [Ledger] });
+  await new Mutex(app.get(Client), "/locks/a").acquire();
   const closing = (app as NestApplication).close("SIGTERM");
-  await sleep(100);
-  await Promise.all([app.get(Ledger).transfer(), started.opened.then(() => lease.release()), closing]);
+  await sleep(1_500);
+  await Promise.all([app.get(Ledger).transfer(), closing]);
   expect(events).toEqual(["credit", "database closes"]);
 });

@@ -88,11 +88,12 @@ describe.concurrent("after a failure of its own work,", () => {
     await running.waitForOutput(/(connecting to db-1\n){2}/);
   });
 
-  test("the consume() loop processes the item again", async () => {
+  test("the consume() loop processes the item again after a delay", async () => {
     await using stage = await Stage.open();
     const queue = new Queue(stage.client, "/queues/invoices");
     await queue.put({ id: "last" });
     await using running = await start(blocks.consume, stage, failOnce("last"));
+    await eventually(async () => (await queue.stats()).delayed === 1);
     expect(await running.result).toMatchObject({ status: 0, stdout: "last\n" });
     expect(await queue.stats()).toEqual({ ready: 0, delayed: 0, claimed: 0, failed: 0 });
   });

@@ -369,8 +369,8 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
    *
    * @example
    * ```ts
-   * await client.drain({ timeoutMs: 25_000, minDurationMs: 5_000 });
-   * await client.close();
+   * await client.drain({ timeoutMs: 15_000, minDurationMs: 5_000 });
+   * await client.shutdown({ timeoutMs: 13_000 });
    * ```
    * @throws InvalidArgumentError, AbortedError
    */
