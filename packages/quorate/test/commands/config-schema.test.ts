@@ -192,3 +192,24 @@ test("config set --schema warns of an ignored key despite a random default, and 
   const { stderr } = await config("set", "/app", '{"apiKeys":{"sk_live_4f9a":{"note":1}}}', "--schema", random);
   expect(stderr).toMatch(/: apiKeys\.\*\.note\n$/);
 });
+
+test.for([
+  ["equals its default", "({ size = 10 }) => ({ value: { poolSize: size } })"],
+  ["is used in a function", "({ size }) => ({ value: { fits: (count) => count <= size } })"],
+  ["is returned inside another key", "(pool) => ({ value: { pool, id: Math.random() } })"],
+])("config set --schema does not warn of a renamed key that %s", async ([, check]) => {
+  const renaming = await file("renaming.mjs", `export default ${schemaWith(check)}`);
+  const { status, stderr } = await config("set", "/app", '{"size":10}', "--schema", renaming);
+  expect([status, stderr]).toEqual([0, ""]);
+});
+
+test("config set --schema runs the schema only on the given document", async () => {
+  const log = await file("inputs.txt", "");
+  const check = `async (input) => {
+    (await import("node:fs")).appendFileSync(${JSON.stringify(log)}, JSON.stringify(input) + "\\n");
+    return { value: {} };
+  }`;
+  const recording = await file("recording.mjs", `export default ${schemaWith(check)}`);
+  expect(await config("set", "/app", '{"a":1,"b":2}', "--schema", recording)).toMatchObject({ status: 0 });
+  expect(new Set((await readFile(log, "utf8")).trim().split("\n"))).toEqual(new Set(['{"a":1,"b":2}']));
+});

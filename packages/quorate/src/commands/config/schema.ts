@@ -1,8 +1,8 @@
 import { existsSync } from "node:fs";
 import { pathToFileURL } from "node:url";
-import { isDeepStrictEqual } from "node:util";
+import { inspect } from "node:util";
 import { codecNamed } from "@quorate/config";
-import { formatInvalid, isPlainObject, type LoadedCodec, pause, type Schema, timers } from "@quorate/core/internal";
+import { formatInvalid, isPlainObject, type LoadedCodec, pause, type Schema } from "@quorate/core/internal";
 import { Format } from "@quorate/core/recipe";
 import { type ConfigWrite, formatOfWrite } from "@quorate/inspector/parts";
 import { codeOf, ExitStatus, UsageError, userCode } from "../../cli/exit-status.ts";
@@ -33,46 +33,52 @@ export async function loadSchema(file: string | undefined, { out, signal }: Run)
     const result = await runUserCode(async () => format.read(Buffer.from(write.text)), signal);
     if (result.kind === "missing") throw new UsageError(`${what} is empty, which readers treat as missing`);
     if (result.kind === "invalid") throw new UsageError(formatInvalid(`${what} is invalid`, result));
-    const ignored = await runUserCode(() => ignoredKeys(format, write.text, result.value), signal);
+    const ignored = await runUserCode(() => ignoredKeys(format, schema as Schema, write.text, result.value), signal);
     if (ignored.length > 0) out.warn(safeLine(`the schema ignores these keys of ${what}: ${ignored.join(", ")}`));
   };
 }
 
-/** Each suspect costs a validation, which can be slow. */
-const [maxSuspects, maxSuspectsMs] = [50, 5_000];
+const maxNamedKeys = 50;
 
 /** The key of a record can be a token, and the warning appears in the log of every run. */
 const tokenPattern = /^(?=.*\d).{10,}|^.{24,}/;
 
-/** The keys that the schema's output lacks, and without which it is the same: a transform may only have renamed one. */
-async function ignoredKeys(format: Format<unknown>, text: string, value: unknown): Promise<string[]> {
+function isParent(item: unknown): item is Record<string, unknown> {
+  return typeof item === "object" && item !== null && (isPlainObject(item) || Array.isArray(item));
+}
+
+/**
+ * The keys that the schema's output lacks, and that it never reads: a transform may only have renamed one. This runs the
+ * schema again on the same document, whose getters record each read.
+ */
+async function ignoredKeys(format: Format<unknown>, schema: Schema, text: string, value: unknown): Promise<string[]> {
   const decoded = await format.decode(Buffer.from(text));
   if (decoded.kind !== "value") return [];
-  const isParent = (item: unknown): item is Record<string, unknown> =>
-    typeof item === "object" && item !== null && (isPlainObject(item) || Array.isArray(item));
-  const ignored: string[] = [];
-  let suspects = 0;
-  const deadline = timers.performance.now() + maxSuspectsMs;
-  const isAccepted = async (mustBeSame: boolean): Promise<boolean> => {
-    const result = await format.validate(decoded.value);
-    return result.kind === "value" && (!mustBeSame || isDeepStrictEqual(result.value, value));
-  };
-  // A random default makes every output differ.
-  let isRepeatable: boolean | undefined;
-  const visit = async (input: unknown, output: unknown, prefix: string): Promise<void> => {
-    if (!isParent(input) || !isParent(output)) return;
-    for (const [key, item] of Object.entries(input)) {
-      if (Object.hasOwn(output, key)) await visit(item, output[key], `${prefix}${tokenPattern.test(key) ? "*" : key}.`);
-      else if (!Array.isArray(input) && suspects++ < maxSuspects && timers.performance.now() < deadline) {
-        isRepeatable ??= await isAccepted(true);
-        delete input[key];
-        if (await isAccepted(isRepeatable)) ignored.push(prefix + key);
-        input[key] = item;
-      }
+  const unread = new Set<{ readonly name: string }>();
+  const watched = (input: unknown, output: unknown, prefix: string): unknown => {
+    if (!isParent(input) || !isParent(output)) return input;
+    if (Array.isArray(input)) return input.map((item, index) => watched(item, output[index], `${prefix}${index}.`));
+    const copy = { ...input };
+    for (let [key, item] of Object.entries(input)) {
+      const suspect = { name: prefix + key };
+      if (!Object.hasOwn(output, key)) unread.add(suspect);
+      else item = watched(item, output[key], `${prefix}${tokenPattern.test(key) ? "*" : key}.`);
+      Object.defineProperty(copy, key, { get: () => (unread.delete(suspect), item), set: (next) => (item = next) });
     }
+    return copy;
   };
-  await visit(decoded.value, value, "");
-  return ignored;
+  const input = watched(decoded.value, value, "");
+  if (unread.size === 0) return [];
+  try {
+    // format.validate() would read every key, to measure the value.
+    const result = await schema["~standard"].validate(input);
+    if (result.issues !== undefined) return [];
+    // Reads the objects that the schema has returned unread under another name.
+    inspect(result.value, { getters: true, depth: null, maxArrayLength: null });
+  } catch {
+    return [];
+  }
+  return Array.from(unread, ({ name }) => name).slice(0, maxNamedKeys);
 }
 
 /** Ends on Ctrl-C or a timeout. Meanwhile stdout goes to stderr, so that a module's log does not corrupt the result. */
