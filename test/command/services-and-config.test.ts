@@ -84,9 +84,11 @@ test("register --health-url registers the instance only once the check passes", 
       "20ms",
     ];
     await using registering = new QuorateProcess(args, options);
-    await registering.waitForOutput("registered");
+    await registering.waitForOutput("status 503");
+    expect(registering.stderr).not.toContain("registered");
     expect(await client.exists("/services/checked/x")).toBeUndefined();
     isHealthy = true;
+    await registering.waitForOutput("registered");
     await eventually(async () => (await client.exists("/services/checked/x")) !== undefined);
     registering.kill("SIGINT");
     expect(await registering.result).toMatchObject({ status: 130 });

@@ -20,12 +20,15 @@ export function defaultLogger(): Logger {
   return isSimulated() ? silentLogger : processLogger();
 }
 
+/** The other loggers that, like the default one, receive no routine warnings. */
+export const terseLoggers: WeakSet<Logger> = new WeakSet();
+
 /**
  * The logger for a warning that needs no person, because the client recovers by itself. An application's logger
  * receives it, and the default logger does not.
  */
 export function routine(logger: Logger): Logger {
-  return logger === processLogger() ? silentLogger : logger;
+  return logger === processLogger() || terseLoggers.has(logger) ? silentLogger : logger;
 }
 
 /** The default logger outside simulations. */

@@ -1,7 +1,7 @@
 import { Console } from "node:console";
 import { invalidArgument } from "../arguments/ranges.ts";
 import { isError } from "../runtime/realm.ts";
-import { defaultLogger, processLogger } from "./default-logger.ts";
+import { defaultLogger, processLogger, terseLoggers } from "./default-logger.ts";
 import { formatLine, formatReason, formatStacks, splitDetails, toLogValue } from "./log-format.ts";
 import { type Logger, safeLogger, silentLogger } from "./logger.ts";
 
@@ -40,6 +40,16 @@ export function resolveLogger(option: Logger | NestStyleLogger | false | undefin
   if ("transports" in logger && has("add") && has("log")) return adapt(logger, winstonArguments);
   if (option === console || option instanceof Console) return adapt(logger, consoleArguments);
   return adapt(logger, genericArguments);
+}
+
+/** Passes on what the default logger would print, as the message and its reason. `write` must limit repetitions. */
+export function lineLogger(write: (line: string, error: unknown) => void): Logger {
+  const log: Logger["warn"] = (message, details) =>
+    write(message + formatReason(message, details), splitDetails(details).error);
+  const logger = safeLogger({ ...silentLogger, warn: log, error: log });
+  adapted.add(logger);
+  terseLoggers.add(logger);
+  return logger;
 }
 
 function adapt(logger: Methods, toArguments: (message: string, details?: object) => unknown[], info = "info"): Logger {

@@ -46,6 +46,9 @@ export function serverCommand(text: CommandText, configure: (command: Command) =
   return addConnectionOptions(configure(plainCommand(text)), parseDuration);
 }
 
+/** These commands, and all with `--watch`, outlive incidents that would make another command fail. */
+const longRunning: ReadonlySet<string> = new Set(["lock", "lead", "register", "schedule", "work", "watch"]);
+
 /** Sets the action of a command. Call it after all options have been added. */
 // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- commander leaves both untyped: each command names the types it declared
 export function setAction<Args extends readonly unknown[], Options extends object = CommonOptions>(
@@ -56,7 +59,8 @@ export function setAction<Args extends readonly unknown[], Options extends objec
   return command.action(async () => {
     const options = command.opts<Options & CommonOptions>();
     const args = command.processedArgs as unknown as Args;
-    process.exitCode = await execute(args, options, async (run) => {
+    const out = new Output(options, longRunning.has(command.name()) || "watch" in options);
+    process.exitCode = await execute(out, args, options, async (run) => {
       // Reject invalid paths before connecting.
       await checkPaths(command);
       return action(run, args, options);
@@ -123,11 +127,11 @@ function isUsageError(error: unknown): boolean {
 const noServerHint = "no server is listening there; start one with 'quorate dev', or use --connect";
 
 async function execute(
+  out: Output,
   args: readonly unknown[],
   options: CommonOptions,
   action: (run: Run) => ActionResult,
 ): Promise<number> {
-  const out = new Output(options);
   const interrupt = new Interrupt();
   try {
     const status = await action({ out, signal: interrupt.signal, interrupt });

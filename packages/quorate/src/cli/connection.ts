@@ -1,7 +1,7 @@
 import type { Auth, Client, ConnectOptions, ServerAddress } from "@quorate/core";
-import { marginWarning } from "@quorate/core/internal";
+import { lineLogger, marginWarning } from "@quorate/core/internal";
 import { type ConnectContext, enclosingShell } from "./enclosing-shell.ts";
-import { CommandError, ExitStatus, UsageError } from "./exit-status.ts";
+import { CommandError, codeOf, ExitStatus, UsageError } from "./exit-status.ts";
 import { type KerberosFlags, kerberosIdentityOf } from "./kerberos-identity.ts";
 import { formatDurationOption } from "./option-values.ts";
 import type { Output } from "./output.ts";
@@ -70,7 +70,13 @@ export async function withClient<T>(
 ): Promise<T> {
   const { out } = run;
   const shell = extra === undefined ? enclosingShell.getStore() : undefined;
-  const client = await (shell === undefined ? openClient(run, options, extra) : shell.connected(run));
+  let isOpen = false;
+  // The command itself reports the first connection, its own errors, and invalid instances.
+  const logger = lineLogger((line, error) => {
+    if (isOpen && !(error instanceof CommandError) && codeOf(error) !== "INVALID_ENTRY") out.log(line);
+  });
+  const client = await (shell === undefined ? openClient(run, options, { logger, ...extra }) : shell.connected(run));
+  isOpen = true;
   const finished = new AbortController();
   void reportOutages(out, client, options.connect, finished.signal);
   try {

@@ -8,6 +8,7 @@ import { safeLine } from "./safe-text.ts";
 
 const lineFeed = 0x0a;
 const partLength = 8 * 1024;
+const repeatAfterMs = 60_000;
 
 type Colors = ReturnType<typeof createColors>;
 
@@ -18,14 +19,19 @@ export class Output {
   readonly colors: Colors;
   readonly #isQuiet: boolean;
   readonly #progress: Progress | undefined;
+  readonly #showsLog: boolean;
+  /** The warnings of the last minute. */
+  #logged = new Set<string>();
+  #reported: "starting" | "ready" | "warning" = "starting";
   #hasApplied = false;
 
-  constructor({ json = false, quiet = false }: { readonly json?: boolean; readonly quiet?: boolean } = {}) {
+  constructor({ json = false, quiet = false }: { json?: boolean; quiet?: boolean } = {}, isLongRunning = false) {
     this.isJson = json;
     this.#isQuiet = quiet;
-    // With --json, programs parse stderr for errors, so show progress only on a terminal.
-    const showsProgress = !quiet && (!json || isatty(process.stderr.fd));
-    this.#progress = showsProgress ? new Progress(process.stderr) : undefined;
+    // With --json, programs parse stderr for errors, so show progress and the log only on a terminal.
+    const isForPeople = !json || isatty(process.stderr.fd);
+    this.#showsLog = isForPeople && isLongRunning;
+    this.#progress = isForPeople && !quiet ? new Progress(process.stderr) : undefined;
     this.colors = createColors(!json && wantsColors(this.isTerminal));
   }
 
@@ -81,6 +87,23 @@ export class Output {
   /** Prints a warning to stderr, even with `--quiet`. */
   warn(text: string): void {
     this.#writeStderr(`warning: ${text}\n`);
+  }
+
+  /** Prints a warning of the library in a long-running command, at most once a minute. */
+  log(text: string): void {
+    if (!this.#showsLog || this.#logged.has(text)) return;
+    const logged = this.#logged.add(text);
+    setTimeout(() => logged.delete(text), repeatAfterMs).unref();
+    if (this.#reported === "ready") this.#reported = "warning";
+    this.warn(safeLine(text));
+  }
+
+  /** Prints a note once, and again only after `log()` has printed a warning, so that flapping repeats neither. */
+  ready(text: string): void {
+    // The warning of a warm-up must not hide the same failure soon after the start.
+    if (this.#reported === "starting") this.#logged = new Set();
+    if (this.#reported !== "ready") this.note(text);
+    this.#reported = "ready";
   }
 
   /** Prints a question to stderr without a newline, even with `--quiet`. */

@@ -123,9 +123,10 @@ function usageErrorWriter(args: readonly string[], { registeredArguments }: Comm
 /** Commander quotes the argument that it rejects, which may be a document, or a job's option with a password. */
 function withoutData(message: string): string {
   const quoted = /(?:argument|value|command) '(.*)'(?: is invalid| from env|$)/s.exec(message)?.[1];
+  const notAnOption = /^unknown option '(?!--?[\w?][\w.=-]*(?: \.{3}|\s)?').*/s;
   return redact(message, [quoted])
-    .replace(/^unknown option '(--\w[\w.-]*=|-\w).+'/s, "unknown option '$1...'")
-    .replace(/^unknown option '(?!--?[\w?][\w.=-]*').*/s, "an argument starts with a dash; data must come after --");
+    .replace(/^unknown option '(--\w[\w.-]*[= ]|-\w).+'/s, "unknown option '$1...'")
+    .replace(notAnOption, "an argument starts with a dash; data must come after --");
 }
 
 function packageVersion(): string {

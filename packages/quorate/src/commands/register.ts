@@ -1,11 +1,14 @@
+import querystring from "node:querystring";
 import type { Client } from "@quorate/core";
-import { untilAborted } from "@quorate/core/internal";
+import { pause, untilAborted } from "@quorate/core/internal";
+import type { Registration } from "@quorate/registry";
 import type { Command } from "commander";
 import { asNotRun, runChild } from "../cli/child.ts";
 import { serverCommand, setAction } from "../cli/command.ts";
 import { type ConnectionOptions, withClient } from "../cli/connection.ts";
 import { UsageError } from "../cli/exit-status.ts";
 import { parseDuration, parsePort } from "../cli/option-values.ts";
+import type { Output } from "../cli/output.ts";
 import { safeLine } from "../cli/safe-text.ts";
 
 interface Options extends ConnectionOptions {
@@ -18,6 +21,10 @@ interface Options extends ConnectionOptions {
   readonly healthUrl?: string;
   readonly healthInterval?: number;
 }
+
+/** During an outage, a longer wait would use up the time that the child has for its shutdown. */
+const unregisterWaitMs = 2_000;
+const reminderMs = 60_000;
 
 export function register(): Command {
   const command = serverCommand(
@@ -60,7 +67,7 @@ export function register(): Command {
         const registry = new ServiceRegistry(client, { basePath: options.base });
         const registering = registry.register({ name, ...detailsOf(options), signal });
         const registration = await out.progress(`registering ${name}`, registering);
-        out.note(`registered ${safeLine(registration.instance.path)}`);
+        void reportStates(out, registration);
         if (argv.length === 0) {
           await untilAborted(signal);
           return undefined;
@@ -72,7 +79,8 @@ export function register(): Command {
           killAfterMs: 0,
           interrupt,
           out,
-          beforeForwarding: () => registration.unregister(),
+          beforeForwarding: () =>
+            Promise.race([registration.unregister(), pause(unregisterWaitMs, client.session.signal)]),
         });
       };
       // Passing options forces a separate session, even in a shell.
@@ -81,6 +89,20 @@ export function register(): Command {
       throw asNotRun(error);
     }
   });
+}
+
+async function reportStates(out: Output, registration: Registration): Promise<void> {
+  const { path } = registration.instance;
+  let reminder: NodeJS.Timeout | undefined;
+  for await (const state of registration.states()) {
+    clearTimeout(reminder);
+    if (state.kind === "present") out.ready(`registered ${safeLine(path)}`);
+    if (state.kind !== "absent") continue;
+    // The library logs the other reasons.
+    if (state.reason === "deleted") out.log(`another client deleted ${path}`);
+    // If the warning was dropped as a repetition, "registered" must not remain the last line.
+    reminder = setTimeout(() => out.log(`${path} is still absent (${state.reason})`), reminderMs).unref();
+  }
 }
 
 function detailsOf({ port, address, id, payload, springCloud, healthUrl, healthInterval }: Options) {
@@ -105,11 +127,20 @@ function parsedPayload(text: string): unknown {
 
 /** @throws UsageError */
 function healthCheckOf(text: string, intervalMs: number | undefined) {
-  if (!URL.canParse(text)) throw new UsageError("--health-url is not a URL");
-  const check = async (signal: AbortSignal): Promise<boolean> => {
-    const response = await fetch(text, { signal });
+  const rule = "--health-url must be a URL that starts with http:// or https://";
+  if (!URL.canParse(text)) throw new UsageError(rule);
+  const url = new URL(text);
+  const credentials = Buffer.from(querystring.unescape(`${url.username}:${url.password}`)).toString("base64");
+  const auth = url.username + url.password === "" ? {} : { authorization: `Basic ${credentials}` };
+  // fetch() rejects a URL with credentials, and its error contains them.
+  url.username = url.password = "";
+  const check = async (signal: AbortSignal): Promise<void> => {
+    // "localhost:8080" parses, with the scheme "localhost". Only the check fails, so that the child still starts.
+    if (!/^(?:https?|data):$/.test(url.protocol)) throw new Error(rule);
+    // A reused connection would pass even if the server accepts no new ones.
+    const response = await fetch(url, { signal, headers: { ...auth, connection: "close" } });
     await response.body?.cancel();
-    return response.ok;
+    if (!response.ok) throw new Error(`status ${response.status}`);
   };
   return { check, ...(intervalMs === undefined ? {} : { intervalMs }) };
 }

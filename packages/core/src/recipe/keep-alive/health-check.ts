@@ -2,6 +2,7 @@ import { checkOptions, defineOptions, type OptionNames } from "../../arguments/a
 import { checkInteger, checkNumber, invalidArgument } from "../../arguments/ranges.ts";
 import { pause } from "../../async/abort.ts";
 import { withDeadlineSignal } from "../../async/deadline.ts";
+import { formatReason } from "../../diagnostics/log-format.ts";
 import { type Logger, silentLogger } from "../../diagnostics/logger.ts";
 import { warningLimiter } from "../../diagnostics/warning-limiter.ts";
 import { timers } from "../../time/timers.ts";
@@ -83,6 +84,7 @@ export class HealthGate {
   #isExplained: boolean;
   /** Whether an error was logged since the check last passed. */
   #hasLoggedError: boolean;
+  #loggedReason: string | undefined;
   readonly #mayLogLaterError = warningLimiter(warningIntervalMs);
   /** Unset until the node is first healthy: the warning of a warm-up must not hide a failure soon after the start. */
   #mayWarn: ((nowMs: number) => boolean) | undefined;
@@ -159,8 +161,12 @@ export class HealthGate {
   }
 
   #logError(error: unknown): void {
-    if (this.#hasLoggedError || (this.#history.failures > 1 && !this.#mayLogLaterError(timers.performance.now())))
-      return;
+    // The refused connection of a warm-up must not hide a lasting failure.
+    const reason = formatReason("", { error });
+    this.#loggedReason ??= reason;
+    if (this.#hasLoggedError && reason === this.#loggedReason) return;
+    if (this.#history.failures > 1 && !this.#mayLogLaterError(timers.performance.now())) return;
+    this.#loggedReason = reason;
     this.#hasLoggedError = true;
     const later = `removed after ${this.#options.failureThreshold} consecutive failures`;
     const effect = this.#history.isHealthy === true ? later : "absent until the check passes";
