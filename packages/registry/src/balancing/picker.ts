@@ -88,27 +88,33 @@ export class Picker<Payload> {
     options: PickOptions<Payload>,
     warmUp: WarmUp,
   ): ServiceInstance<Payload> | undefined {
-    const { records, random } = this.#options;
+    const { strategy, records, random } = this.#options;
     const now = timers.performance.now();
-    // A rejected instance must look as busy as any other, or `leastLoaded()` would choose it again.
+    const shareOf = ({ path }: ServiceInstance): number => warmUp.share(path, enabled.paths.length, now);
+    const loadOf: PickContext["outstanding"] = ({ path }) => records.outstanding(path);
     const rejected = new Set<string>();
-    let highest = 0;
-    const outstanding: PickContext["outstanding"] = ({ path }) => {
-      highest = Math.max(highest, records.outstanding(path));
-      return rejected.has(path) ? highest : records.outstanding(path);
+    let best: ServiceInstance | undefined;
+    // A rejected instance looks at least as busy as the best candidate: the least busy of the warmest. If it looked
+    // idle, `leastLoaded()` would choose it again. If it looked busier, an overloaded instance would win against it.
+    const chooseAgain: Strategy<Payload> = (candidates, context) => {
+      const outstanding: PickContext["outstanding"] = (instance) => {
+        if (!rejected.has(instance.path)) return loadOf(instance);
+        best ??= candidates.reduce((a, b) => ((shareOf(b) - shareOf(a) || loadOf(a) - loadOf(b)) > 0 ? b : a));
+        return Math.max(loadOf(instance), loadOf(best));
+      };
+      return strategy(candidates, { ...context, outstanding });
     };
-    const context = { ...this.#context(options.key), outstanding };
-    let choice = this.#choose(enabled, options, context);
+    let choice = this.#choose(enabled, options);
     for (
       let rejections = 0, repeats = 0;
       choice !== undefined && rejections < maxRejections && repeats < maxRepeats;
       rejections++
     ) {
-      const share = warmUp.share(choice.path, enabled.paths.length, now);
+      const share = shareOf(choice);
       if (share === 1 || random.float() < share) break;
       records.skipped(choice.path);
       rejected.add(choice.path);
-      const next = this.#choose(enabled, options, context) ?? choice;
+      const next = this.#choose(enabled, options, chooseAgain) ?? choice;
       repeats = next === choice ? repeats + 1 : 0;
       choice = next;
     }
@@ -118,9 +124,10 @@ export class Picker<Payload> {
   #choose(
     enabled: Enabled<Payload>,
     { key, filter }: PickOptions<Payload>,
-    context = this.#context(key),
+    choose = this.#options.strategy,
   ): ServiceInstance<Payload> | undefined {
     const { strategy, records, logger, random } = this.#options;
+    const context = this.#context(key);
     const ejected = records.ejected(enabled.paths, timers.performance.now());
     // From a part of the view, `weighted()` cannot tell whether all weights are 0.
     const isPartial = ejected.size > 0 || filter !== undefined;
@@ -130,7 +137,7 @@ export class Picker<Payload> {
     if (candidates.length === 0 && ejected.size > 0) candidates = this.#matching(eligible, filter, context);
     if (candidates.length === 0) return undefined;
     const any = (): number => Math.floor(random.float() * candidates.length);
-    return candidates[guarded(logger, "the strategy", () => strategy(candidates, context), any)];
+    return candidates[guarded(logger, "the strategy", () => choose(candidates, context), any)];
   }
 
   #without(instances: Instances<Payload>, ejected: ReadonlySet<string>): Instances<Payload> {

@@ -48,3 +48,21 @@ test("leastLoaded() rarely picks an idle instance during warmUpMs, even if the w
   expect(cold).toBeGreaterThan(0);
   expect(cold).toBeLessThan(200);
 });
+
+test.for([
+  ["no filter", {}],
+  ["a filter", { filter: () => true }],
+] as const)("leastLoaded() avoids an overloaded instance while others warm up, with %s", async ([, options]) => {
+  const registry = await registryWith(["slow", "fast"]);
+  await using orders = await registry.discover("orders", { strategy: leastLoaded(), warmUpMs: 86_400_000 });
+  for (const id of ["cold1", "cold2"]) await registry.register({ name: "orders", id, address: "h", port: 2 });
+  await eventually(() => expect(orders.instances).toHaveLength(4));
+  for (const busy of ["slow", "slow", "fast"]) orders.pick({ filter: ({ id }) => id === busy });
+  const picks = Array.from({ length: 2_000 }, () => {
+    const instance = orders.pick(options);
+    if (instance !== undefined) orders.report(instance, "success");
+    return instance?.id;
+  });
+  expect(picks).not.toContain("slow");
+  expect(picks.filter((id) => id === "fast").length).toBeGreaterThan(1_800);
+});
