@@ -20,11 +20,16 @@ export function failoverAgent(canFailOver: (origin: string) => boolean): Agent {
  */
 function failoverConnector({ allowH2 }: Pool.Options, canFailOver: () => boolean): buildConnector.connector {
   const connect = buildConnector(allowH2 === undefined ? {} : { allowH2 });
+  // Over TLS, undici 8 connects for one queued request at a time. They share a timeout, or their waits would add up.
+  let failure: Error | undefined;
   return (options, callback) => {
+    if (failure !== undefined) return queueMicrotask(callback.bind(undefined, failure, null));
     const socket = connect(options, callback) as unknown as Socket;
     const giveUp = (): void => {
-      const message = `connecting to ${options.host} timed out after ${failoverMs} ms`;
-      if (socket.connecting && canFailOver()) socket.destroy(new errors.ConnectTimeoutError(message));
+      if (!socket.connecting || !canFailOver()) return;
+      failure = new errors.ConnectTimeoutError(`connecting to ${options.host} timed out after ${failoverMs} ms`);
+      timers.setImmediate(() => (failure = undefined));
+      socket.destroy(failure);
     };
     // After a blocked event loop, timers run before the socket's events.
     const limit = (): void => {
