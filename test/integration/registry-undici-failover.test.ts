@@ -2,8 +2,10 @@ import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import dns from "node:dns";
 import { once } from "node:events";
 import http from "node:http";
+import https from "node:https";
 import net, { type AddressInfo } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
+import tls from "node:tls";
 import { Worker } from "node:worker_threads";
 import { type Client, connect } from "@quorate/core";
 import { ServiceRegistry, weighted } from "@quorate/registry";
@@ -11,7 +13,9 @@ import { createDispatcher, type DispatcherOptions } from "@quorate/registry/undi
 import { EmbeddedServer } from "@quorate/testing";
 import * as undici from "undici";
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
+import { certificateFor } from "../support/certificates.ts";
 import { skipWithout } from "../support/platform.ts";
+import { refusingPort } from "../support/refusing-port.ts";
 
 /** Longer than the dispatcher's limit for a TCP handshake, and shorter than undici's connect timeout. */
 const delayMs = 1_600;
@@ -53,17 +57,18 @@ function onConnecting(port: number, listener: () => void): void {
 }
 
 /** A server that drops SYNs for `delayMs` after undici's first one: its thread is blocked, and its backlog is full. */
-async function slowPort(): Promise<number> {
+async function slowPort(certificate?: tls.SecureContextOptions): Promise<number> {
   skipWithout("a full backlog that drops SYNs");
   const gate = new Int32Array(new SharedArrayBuffer(4));
   const program = `
-    const { parentPort, workerData } = require("node:worker_threads");
-    const server = require("node:http").createServer((_, response) => response.end("slow"));
+    const { parentPort, workerData: { gate, certificate } } = require("node:worker_threads");
+    const { createServer } = require(certificate ? "node:https" : "node:http");
+    const server = createServer({ ...certificate }, (_, response) => response.end("slow"));
     server.listen({ port: 0, host: "${loopback}", backlog: 1 }, () => {
       parentPort.postMessage(server.address().port);
-      Atomics.wait(workerData, 0, 0);
+      Atomics.wait(gate, 0, 0);
     });`;
-  const worker = new Worker(program, { eval: true, workerData: gate });
+  const worker = new Worker(program, { eval: true, workerData: { gate, certificate } });
   const [port] = (await once(worker, "message")) as [number];
   const backlog = [net.connect(port, loopback), net.connect(port, loopback)];
   onTestFinished(async () => {
@@ -200,4 +205,58 @@ test("close() waits for a slow TCP handshake", async () => {
   const dispatcher = open();
   onConnecting(port, () => setImmediate(() => void dispatcher.close()));
   expect(await getBoth(dispatcher)).toEqual(["healthy", "slow"]);
+});
+
+test("request() tries another instance for all HTTPS requests that wait for one slow TCP handshake", async () => {
+  const certificate = await certificateFor("orders.service");
+  // The default agents have no option for a certificate authority.
+  const connectTls = tls.connect;
+  const trusting = (options: tls.ConnectionOptions) => connectTls({ ...options, ca: certificate.cert });
+  vi.spyOn(tls, "connect").mockImplementation(trusting as never);
+  const healthy = https.createServer(certificate, (_, response) => response.end("healthy"));
+  for (const sslPort of [await slowPort(certificate), await listen(healthy)]) {
+    await registry.register({ name: "orders", address: loopback, sslPort });
+  }
+  const dispatcher = open();
+  // With a server name, the requests wait in undici's queue, as they do after an instance's first response.
+  const call = () => get(dispatcher, "https://orders.service/", { servername: "orders.service" });
+  expect(new Set(await Promise.all(Array.from({ length: 8 }, call)))).toEqual(new Set(["healthy"]));
+});
+
+/** A dispatcher that picks the instance with this port only if there is no other. */
+function openAvoiding(port: number): undici.Dispatcher {
+  return open({
+    strategy: (candidates) =>
+      Math.max(
+        0,
+        candidates.findIndex((each) => each.port !== port),
+      ),
+  });
+}
+
+test("request() waits for a slow TCP handshake if the other instance has refused a connection", async () => {
+  await using crashed = await refusingPort();
+  await register(crashed.port);
+  await using orders = await registry.discover("orders");
+  const dispatcher = openAvoiding(crashed.port);
+  await expect(get(dispatcher)).rejects.toMatchObject({ code: "ECONNREFUSED" });
+  await register(await slowPort());
+  await orders.waitFor({ atLeast: 2 });
+  expect(await get(dispatcher)).toBe("slow");
+});
+
+test("request() leaves a slow TCP handshake for an instance that has responded since its connection failed", async () => {
+  const port = await healthyPort();
+  await register(port, "orders.test");
+  await using orders = await registry.discover("orders");
+  const dispatcher = openAvoiding(port);
+  mockLookup(0);
+  const failing = (_: string, __: unknown, callback: (error: Error) => void) =>
+    setImmediate(callback, new Error("no address"));
+  vi.mocked(dns.lookup).mockImplementationOnce(failing as never);
+  await expect(get(dispatcher)).rejects.toThrow("no address");
+  await get(dispatcher);
+  await register(await slowPort());
+  await orders.waitFor({ atLeast: 2 });
+  expect(await get(dispatcher)).toBe("healthy");
 });
