@@ -59,6 +59,20 @@ describe("HealthGate", () => {
     expect(warnings.length).toBe(2);
   });
 
+  it("logs a different error that follows the first one, and further ones once a minute", async () => {
+    const logger = { ...silentLogger, warn: vi.fn<(message: string, details?: object) => void>() };
+    const errors = ["connection refused", "status 503", "status 404"].map((message) => new Error(message));
+    let count = 0;
+    const check = (): never => {
+      throw errors[Math.min(count++, 2)] as Error;
+    };
+    gate = new HealthGate(check, () => {}, logger);
+    await vi.advanceTimersByTimeAsync(60_000);
+    expect(logger.warn).toHaveBeenCalledTimes(2);
+    await vi.advanceTimersByTimeAsync(600_000);
+    expect(logger.warn.mock.calls.map(([, details]) => details)).toEqual(errors.map((error) => ({ error })));
+  });
+
   const checks = {
     passes: () => true,
     false: () => false,

@@ -73,6 +73,8 @@ export async function withClient<T>(
   let isOpen = false;
   // The command itself reports the first connection, its own errors, and invalid instances.
   const logger = lineLogger((line, error) => {
+    // `config watch` accepts a configuration that does not exist yet.
+    if (line.includes("does not exist; waiting for a value")) return;
     if (isOpen && !(error instanceof CommandError) && codeOf(error) !== "INVALID_ENTRY") out.log(line);
   });
   const client = await (shell === undefined ? openClient(run, options, { logger, ...extra }) : shell.connected(run));

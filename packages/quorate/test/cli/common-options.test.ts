@@ -69,6 +69,8 @@ test.each([
   [["lock", "/x", "--bogus", "--", "true"], "unknown option '--bogus'\n"],
   [["--connect", "zk:2181", "bogus"], "unknown command 'bogus'"],
   [["--connect", "zk:2181", "config", "bogus"], "unknown command 'bogus'"],
+  [["config", "set", "/x", "--file app.json"], "unknown option '--file ...'"],
+  [["ls", "--quiet\r"], "unknown option '--quiet\\x0d'"],
   [["--connect"], "option '-c, --connect <servers>' argument missing"],
   [["--connect-timeout", "10", "ls"], "a number with a unit"],
 ])("%j is a usage error", async (args, message) => {
