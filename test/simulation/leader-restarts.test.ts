@@ -113,8 +113,8 @@ it.for([6, 10, 14, 18, 22, 26, 30, 34])(
   "a candidate with a priority starts no expired term if it pauses %i ms after its turn has come",
   (delayMs) =>
     simulate(runs(1), async (world) => {
-      const { connectString, members } = world.ensemble({ members: 1 });
-      const open = async () => new LeaderLatch(await connect(connectString), "/leader", { priority: 0 });
+      const ensemble = world.ensemble({ members: 1 });
+      const open = async () => new LeaderLatch(await connect(ensemble.connectString), "/leader", { priority: 0 });
       const first = await open();
       first.run((term) => term.ended).catch(() => {});
       await world.run("1s");
@@ -123,7 +123,7 @@ it.for([6, 10, 14, 18, 22, 26, 30, 34])(
         const latch = await open();
         for await (const _ of latch.terms()) if (!latch.isLeader) expiredTerms += 1;
       });
-      (world as SimulatedWorld).network.link(members[0]?.host ?? "", second.host).delayMs = 10;
+      (world as SimulatedWorld).network.link(ensemble.member(1).host, second.host).delayMs = 10;
       await world.run("1s");
       await first.resign();
       await world.run(delayMs);
