@@ -234,18 +234,15 @@ function openAvoiding(port: number): undici.Dispatcher {
   });
 }
 
-test("request() waits for a slow TCP handshake if the other instance has refused a connection", async () => {
+test("request() returns to a slow TCP handshake if the other instance refuses the connection", async () => {
   await using crashed = await refusingPort();
   await register(crashed.port);
-  await using orders = await registry.discover("orders");
-  const dispatcher = openAvoiding(crashed.port);
-  await expect(get(dispatcher)).rejects.toMatchObject({ code: "ECONNREFUSED" });
   await register(await slowPort());
-  await orders.waitFor({ atLeast: 2 });
-  expect(await get(dispatcher)).toBe("slow");
+  const dispatcher = openAvoiding(crashed.port);
+  expect(await getBoth(dispatcher)).toEqual(["slow", "slow"]);
 });
 
-test("request() leaves a slow TCP handshake for an instance that has responded since its connection failed", async () => {
+test("request() leaves a slow TCP handshake for an instance that has recovered from a failed connection", async () => {
   const port = await healthyPort();
   await register(port, "orders.test");
   await using orders = await registry.discover("orders");
@@ -255,7 +252,6 @@ test("request() leaves a slow TCP handshake for an instance that has responded s
     setImmediate(callback, new Error("no address"));
   vi.mocked(dns.lookup).mockImplementationOnce(failing as never);
   await expect(get(dispatcher)).rejects.toThrow("no address");
-  await get(dispatcher);
   await register(await slowPort());
   await orders.waitFor({ atLeast: 2 });
   expect(await get(dispatcher)).toBe("healthy");

@@ -91,9 +91,11 @@ export class Output {
 
   /** Prints a warning of the library in a long-running command, at most once a minute. */
   log(text: string): void {
-    if (!this.#showsLog || this.#logged.has(text)) return;
-    const logged = this.#logged.add(text);
-    setTimeout(() => logged.delete(text), repeatAfterMs).unref();
+    // The end of each outage has its own server and figures.
+    const key = text.startsWith("connected to ") ? "connected" : text;
+    if (!this.#showsLog || this.#logged.has(key)) return;
+    const logged = this.#logged.add(key);
+    setTimeout(() => logged.delete(key), repeatAfterMs).unref();
     if (this.#reported === "ready") this.#reported = "warning";
     this.warn(safeLine(text));
   }

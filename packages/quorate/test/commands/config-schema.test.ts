@@ -213,3 +213,15 @@ test("config set --schema runs the schema only on the given document", async () 
   expect(await config("set", "/app", '{"a":1,"b":2}', "--schema", recording)).toMatchObject({ status: 0 });
   expect(new Set((await readFile(log, "utf8")).trim().split("\n"))).toEqual(new Set(['{"a":1,"b":2}']));
 });
+
+test("config set --schema does not warn of keys that the schema lists, and does not read a shared object repeatedly", async () => {
+  const check = `({ hosts }) => {
+    let reads = 0;
+    const shared = new (class {})();
+    Object.defineProperty(shared, "part", { enumerable: true, get: () => ++reads > 1 && process.stderr.write("again") });
+    return { value: { hosts: Object.keys(hosts), both: new (class { a = shared; b = shared })() } };
+  }`;
+  const listing = await file("listing.mjs", `export default ${schemaWith(check)}`);
+  const { stderr } = await config("set", "/app", '{"hosts":{"a":1},"typo":1}', "--schema", listing);
+  expect(stderr).toBe("warning: the schema ignores these keys of the text: typo\n");
+});

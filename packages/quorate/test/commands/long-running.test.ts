@@ -10,6 +10,7 @@ import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { skipWithout } from "../../../../test/support/platform.ts";
 import { useClient } from "../../../../test/support/use-server.ts";
+import { Output } from "../../src/cli/output.ts";
 import { Call, type Called, call } from "../support/call.ts";
 
 const path = "/services/orders/a";
@@ -184,4 +185,12 @@ test("locks --watch reports an unreadable znode once", async () => {
   const command = start("locks / --watch");
   await command.says("watching");
   expect(command.stderr.match(/^warning: .*/gm)).toEqual([expect.stringContaining("/hidden")]);
+});
+
+test("the end of an outage is printed once a minute, even if the durations differ", () => {
+  const out = new Output({}, true);
+  const warn = vi.spyOn(out, "warn").mockReturnValue();
+  out.log("connected to zk1:2181 after 2 s and 1 failed attempt");
+  out.log("connected to zk2:2181 after 4 s and 7 failed attempts");
+  expect(warn).toHaveBeenCalledTimes(1);
 });

@@ -23,11 +23,11 @@ function failoverConnector({ allowH2 }: Pool.Options, canFailOver: () => boolean
   // Over TLS, undici 8 connects for one queued request at a time. They share a timeout, or their waits would add up.
   let failure: Error | undefined;
   return (options, callback) => {
-    if (failure !== undefined) return queueMicrotask(callback.bind(undefined, failure, null));
+    if (failure !== undefined && canFailOver()) return queueMicrotask(callback.bind(undefined, failure, null));
     const socket = connect(options, callback) as unknown as Socket;
     const giveUp = (): void => {
       if (!socket.connecting || !canFailOver()) return;
-      failure = new errors.ConnectTimeoutError(`connecting to ${options.host} timed out after ${failoverMs} ms`);
+      failure = new errors.ConnectTimeoutError(`connecting to ${options.host} ${givenUp}`);
       timers.setImmediate(() => (failure = undefined));
       socket.destroy(failure);
     };
@@ -41,4 +41,11 @@ function failoverConnector({ allowH2 }: Pool.Options, canFailOver: () => boolean
     // Node.js sends the SYN in the next tick, and the caller may block the event loop until then.
     else timers.nextTick(limit);
   };
+}
+
+const givenUp = `timed out after ${failoverMs} ms`;
+
+/** Whether a handshake was given up for another instance, although its host may only be busy. */
+export function wasGivenUp(error: Error): boolean {
+  return String(error.message).endsWith(givenUp);
 }

@@ -1,6 +1,5 @@
 import { existsSync } from "node:fs";
 import { pathToFileURL } from "node:url";
-import { inspect } from "node:util";
 import { codecNamed } from "@quorate/config";
 import { formatInvalid, isPlainObject, type LoadedCodec, pause, type Schema } from "@quorate/core/internal";
 import { Format } from "@quorate/core/recipe";
@@ -56,7 +55,7 @@ async function ignoredKeys(format: Format<unknown>, schema: Schema, text: string
   if (decoded.kind !== "value") return [];
   const unread = new Set<{ readonly name: string }>();
   const watched = (input: unknown, output: unknown, prefix: string): unknown => {
-    if (!isParent(input) || !isParent(output)) return input;
+    if (!isParent(input) || !isParent(output) || Array.isArray(input) !== Array.isArray(output)) return input;
     if (Array.isArray(input)) return input.map((item, index) => watched(item, output[index], `${prefix}${index}.`));
     const copy = { ...input };
     for (let [key, item] of Object.entries(input)) {
@@ -74,7 +73,8 @@ async function ignoredKeys(format: Format<unknown>, schema: Schema, text: string
     const result = await schema["~standard"].validate(input);
     if (result.issues !== undefined) return [];
     // Reads the objects that the schema has returned unread under another name.
-    inspect(result.value, { getters: true, depth: null, maxArrayLength: null });
+    const values = new Set([result.value]);
+    for (const item of values) if (isParent(item)) for (const child of Object.values(item)) values.add(child);
   } catch {
     return [];
   }
