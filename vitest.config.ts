@@ -173,7 +173,7 @@ const projects: readonly Project[] = [
     tier: "extended",
     include: [
       "test/integration/{auth,errors,limits,operations,operations-extended,sasl,session,tls,transactions,watches-*}.test.ts",
-      "test/integration/{config,config-reports,leader,liveness,lock,lock-reaping,registry-register,sync-queue}.test.ts",
+      "test/integration/{config,config-reports,leader,liveness,lock,lock-new-keys,lock-reaping,registry-register,sync-queue}.test.ts",
       "test/permissions/**/*.test.ts",
     ],
     ...onRelease("3.9"),

@@ -266,7 +266,7 @@ test("a client deletes the directories of the locks that it lost with its sessio
     expect(await remaining(other)).toEqual([]);
   }));
 
-test("a steady load of new keys costs at most 3.1 commits for each lock, with the deletion of its directory", () =>
+test("a steady load of new keys costs at most 2.5 commits for each lock, with the deletion of its directory", () =>
   inScene(async (scene) => {
     const { client, other, requests } = scene;
     const keys = 600;
@@ -276,7 +276,7 @@ test("a steady load of new keys costs at most 3.1 commits for each lock, with th
     for (let key = 0; key < keys; key++) await new Mutex(client, `/locks/${key}`).run(() => sleep(20));
     await sleep(10_000);
     const commits = requests.filter(({ op }) => /^(create|delete|multi$)/.test(op));
-    expect(commits.length / keys).toBeLessThanOrEqual(3.1);
+    expect(commits.length / keys).toBeLessThanOrEqual(2.5);
     expect(await other.children("/locks")).toEqual([]);
   }));
 

@@ -4,7 +4,7 @@ import { Mutex, Semaphore } from "@quorate/lock";
 import { Queue } from "@quorate/sync";
 import { simulate, type World } from "@quorate/testing/simulation";
 import { expect, it } from "vitest";
-import { addStalledWaiter, lockNewKeys } from "../support/lock-shortcuts.ts";
+import { addStalledWaiter, lockNewKeys, streakKeys } from "../support/lock-shortcuts.ts";
 import { runs } from "./support/runs.ts";
 import { withholdingTransport } from "./support/withholding-transport.ts";
 
@@ -40,17 +40,19 @@ it.for(["3.9.6", "3.5.10"])(
     }),
 );
 
-it.for(["createContainer", "create2"])("a late %s of a lock with a predicted directory leaves no contender", (op) =>
-  simulate(runs(1), async (world) => {
-    const { client, other, requests, withhold } = await setUp(world);
-    await lockNewKeys(client, "/locks");
-    requests.length = 0;
-    const [applyLate] = await Promise.all([withhold(op), new Mutex(client, "/locks/key").run(() => {})]);
-    expect(requests[0]).toBe("createContainer");
-    applyLate();
-    await world.run("10s");
-    expect(await other.children("/locks/key")).toEqual([]);
-  }),
+it.for(["createContainer", "create2", "multi"])(
+  "a late %s of a lock with a predicted directory leaves no contender",
+  (op) =>
+    simulate(runs(1), async (world) => {
+      const { client, requests, withhold } = await setUp(world);
+      await lockNewKeys(client, "/locks", op === "multi" ? streakKeys : undefined);
+      requests.length = 0;
+      const [applyLate] = await Promise.all([withhold(op), new Mutex(client, "/locks/key").run(() => {})]);
+      expect(requests[0]).toBe(op === "multi" ? op : "createContainer");
+      applyLate();
+      await world.run("10s");
+      expect(await client.ephemerals()).toEqual([]);
+    }),
 );
 
 it("a late permit of a waiter that was admitted out of turn is deleted", () =>

@@ -1,9 +1,12 @@
 import type { Client } from "@quorate/core";
 import { Mutex } from "@quorate/lock";
 
+/** After this many new keys, a predicted directory joins its contender's transaction. */
+export const streakKeys = 260;
+
 /** Locks enough new keys below `parent` that the client predicts the directory of the next one. */
-export async function lockNewKeys(client: Client, parent: string): Promise<void> {
-  for (const key of [1, 2, 3, 4]) await new Mutex(client, `${parent}/earlier-${key}`).run(() => {});
+export async function lockNewKeys(client: Client, parent: string, count = 4): Promise<void> {
+  for (let key = 1; key <= count; key++) await new Mutex(client, `${parent}/earlier-${key}`).run(() => {});
 }
 
 /** Adds a semaphore's waiter that never takes its turn, so that later ones can only be admitted out of turn. */

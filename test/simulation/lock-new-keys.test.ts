@@ -1,0 +1,80 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { type Client, connect, wireDriver } from "@quorate/core";
+import { Mutex } from "@quorate/lock";
+import { simulate } from "@quorate/testing/simulation";
+import { describe, expect, it } from "vitest";
+import { setHardQuota } from "../support/hard-quota.ts";
+import { lockNewKeys, streakKeys } from "../support/lock-shortcuts.ts";
+import { runs } from "./support/runs.ts";
+import { withholdingTransport } from "./support/withholding-transport.ts";
+
+describe.for(["3.8.0", "3.9.6"])("on ZooKeeper %s", (version) => {
+  it.for([
+    { replicas: 1, inFlight: 1, returnsEvery: Number.POSITIVE_INFINITY, maxCommits: 2.05 },
+    { replicas: 1, inFlight: 32, returnsEvery: Number.POSITIVE_INFINITY, maxCommits: 0.3 },
+    { replicas: 3, inFlight: 16, returnsEvery: 1_000, maxCommits: 0.7 },
+    { replicas: 3, inFlight: 16, returnsEvery: 20, maxCommits: 1.3 },
+  ])("a lock for a new key costs few commits: %o", ({ replicas, inFlight, returnsEvery, maxCommits }) =>
+    simulate(runs(1), async (world) => {
+      const { connectString } = world.ensemble({ members: 1, version });
+      const observer = await connect(connectString);
+      await observer.create("/locks");
+      const clients = await Promise.all(Array.from({ length: replicas }, () => connect(connectString)));
+      const lastKeys: number[] = [];
+      const count = 700 * replicas;
+      let next = 0;
+      const zxidAfter = async (last: number): Promise<bigint> => {
+        const work = async (client: Client, index: number): Promise<void> => {
+          while (next < last) {
+            // A key returns from the next replica, whose directory still exists.
+            const key = (++next % returnsEvery === 0 && lastKeys[(index + 1) % replicas]) || next;
+            await new Mutex(client, `/locks/${key}`).run(() => (lastKeys[index] = key));
+          }
+        };
+        await Promise.all(Array.from({ length: inFlight }, () => clients.map(work)).flat());
+        return (await observer.set("/locks", "")).mzxid;
+      };
+      const before = await zxidAfter(count);
+      expect(Number((await zxidAfter(2 * count)) - before) / count).toBeLessThanOrEqual(maxCommits);
+    }),
+  );
+
+  it.for(["no fault", "a wrong prediction", "a deleted parent", "a quota", "a lost request", "a lost response"])(
+    "locks whose directories share their transaction keep their order and leave nothing after %s",
+    (fault) =>
+      simulate(runs(2), async (world) => {
+        const ensemble = world.ensemble({ members: 1, version, enforceQuota: true });
+        const { transport, requests, withhold } = withholdingTransport();
+        const client = await connect(ensemble.connectString, { driver: wireDriver({ transport }) });
+        const other = await connect(ensemble.connectString);
+        await other.create("/locks");
+        await lockNewKeys(client, "/locks", streakKeys);
+        await sleep(10_000);
+        expect(await other.children("/locks")).toEqual([]);
+
+        if (fault === "a wrong prediction") await new Mutex(other, "/locks/b").run(() => {});
+        if (fault === "a deleted parent") await other.delete("/locks");
+        if (fault === "a quota") await setHardQuota(other, "/locks", { bytes: 1 });
+        if (fault === "a lost request") void withhold("multi");
+        if (fault === "a lost response") void withhold("multi").then((apply) => apply());
+        requests.length = 0;
+        const contend = async (key: string): Promise<void> => {
+          const calls = [0, 1, 2].map(() => new Mutex(client, `/locks/${key}`).run((lease) => lease.fencingToken));
+          if (fault === "a quota") {
+            expect(await Promise.allSettled(calls)).toMatchObject(
+              calls.map(() => ({ reason: { code: "QUOTA_EXCEEDED" } })),
+            );
+            return;
+          }
+          const tokens = await Promise.all(calls);
+          expect(tokens).toEqual([...new Set(tokens)].toSorted((a, b) => Number(a - b)));
+        };
+        await Promise.all(["a", "b", "c"].map(contend));
+        expect(requests[0]).toBe("multi");
+
+        await sleep(10_000);
+        await ensemble.reapContainers();
+        for (const key of ["a", "b", "c"]) expect(await other.exists(`/locks/${key}`)).toBeUndefined();
+      }),
+  );
+});
