@@ -287,7 +287,8 @@ test("a new key is predicted together with a parent that the sweep deletes betwe
       await lockKeys(client);
       requests.length = 0;
       await new Mutex(client, `/locks/tenant/${use}`).run(ignore);
-      expect(requests.map(({ op }) => op)).toEqual([
+      const sent = requests.flatMap<{ op: string }>((each) => (each.op === "multi" ? each.operations : each));
+      expect(sent.map(({ op }) => op)).toEqual([
         "createContainer",
         "createContainer",
         "create2",
