@@ -298,3 +298,13 @@ test("a new key is predicted together with a parent that the sweep deletes betwe
       await sleep(10_000);
     }
   }));
+
+test("predicted directories count towards a transaction's limit of 128 operations", () =>
+  inScene(async ({ client, requests }) => {
+    for (let burst = 0; burst < 20; burst++)
+      await forKeys(100, (path) => new Mutex(client, `${path}-${burst}`).run(ignore));
+    const withDirectories = requests.flatMap((each) =>
+      each.op === "multi" && each.operations[0]?.op === "createContainer" ? each.operations.length : [],
+    );
+    expect(Math.max(...withDirectories)).toBe(128);
+  }));
