@@ -6,11 +6,11 @@ import { connect } from "@quorate/core";
 import { ServiceRegistry } from "@quorate/registry";
 import { Schedule } from "@quorate/schedule";
 import { expect, onTestFinished, test } from "vitest";
+import { consume } from "../../../examples/feed-consumer/src/consumer.ts";
+import { orders as feed } from "../../../examples/feed-consumer/src/feed.ts";
 import { openLimits } from "../../../examples/hot-config/src/limits.ts";
 import { openDatabase } from "../../../examples/nightly-job/src/database.ts";
 import { makeReport } from "../../../examples/nightly-job/src/nightly-report.ts";
-import { consume } from "../../../examples/scheduler/src/consumer.ts";
-import { orders as feed } from "../../../examples/scheduler/src/feed.ts";
 import { partitionsOf, work } from "../../../examples/worker-pool/src/worker.ts";
 import { eventually } from "../../support/eventually.ts";
 import { RunningProcess } from "../../support/running-process.ts";
@@ -109,7 +109,7 @@ const longRunning: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
     expect(await database.query("select total from reports")).toEqual([{ total: 4_711 }]);
   },
 
-  async scheduler(stage) {
+  async "feed-consumer"(stage) {
     await using client = await connect(stage.server.connectString);
     const handled: { position: number; token: bigint }[] = [];
     const running = consume(client, {

@@ -1,9 +1,9 @@
 import { connect } from "@quorate/core";
 import { EmbeddedServer } from "@quorate/testing";
 import { expect, test } from "vitest";
-import { consume } from "../../examples/scheduler/src/consumer.ts";
-import { orders } from "../../examples/scheduler/src/feed.ts";
-import { main } from "../../examples/scheduler/src/main.ts";
+import { consume } from "../../examples/feed-consumer/src/consumer.ts";
+import { orders } from "../../examples/feed-consumer/src/feed.ts";
+import { main } from "../../examples/feed-consumer/src/main.ts";
 import { childrenAt } from "../support/lock-queue.ts";
 import { ownChroot, printed } from "./support.ts";
 
