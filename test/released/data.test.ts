@@ -29,6 +29,7 @@ const formats = {
   3: join(import.meta.dirname, "data/format-3"),
   4: join(import.meta.dirname, "data/format-4"),
   5: join(import.meta.dirname, "data/format-5"),
+  // cf9c2cb4 and 7127e4f5 both write this format.
   6: join(import.meta.dirname, "data/format-6"),
 };
 let server: EmbeddedServer;
