@@ -35,7 +35,7 @@ export function recipePageOf(name) {
   return row === undefined ? undefined : pagesLinkedIn(row, "README.md")[0];
 }
 
-/** The list items of a text, with their indented continuation lines. @param {string} text */
+/** The list items of a document, with their indented continuation lines. @param {string} text */
 function listItemsOf(text) {
   return text.match(/^- .*(?:\n +.*)*/gm)?.join("\n") ?? "";
 }

@@ -9,7 +9,7 @@ const dateOrTime = /^\d\d(?:\d\d-|:)/;
  * LimitError
  */
 export function assertTomlWithinLimits(text: string): void {
-  // Each level takes two characters, and a shorter text is cheap to parse.
+  // Each level takes two characters, and a shorter document is cheap to parse.
   if (text.length > 2 * valueLimits.depth) new TomlScanner(text).scan();
 }
 

@@ -1,7 +1,7 @@
 /**
  * Which options of other calls a call may ignore. Programs often pass one options object to several calls for its
  * `signal` and `timeoutMs`. The lists are fixed, so validation does not depend on which packages a program imports.
- * `test/docs/running/public-api.test.ts` fails if an option is in none of them.
+ * `npm run check:options` fails if an option is in none of them.
  */
 
 /** Options that any call can ignore without harm. */

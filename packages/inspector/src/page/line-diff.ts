@@ -4,8 +4,8 @@ import { structuredPatch } from "diff";
 const maxEditLength = 2_000;
 
 /**
- * The lines of a diff, each prefixed with a space, `+` or `-`. If the texts differ too much, all old lines are removed
- * and all new ones added.
+ * The lines of a diff, each prefixed with a space, `+` or `-`. If the documents differ too much, all old lines are
+ * removed and all new ones added.
  *
  * @param extent `changes` keeps three lines around each change, and starts each group with its line number
  */

@@ -94,7 +94,7 @@ test("the page does not indent deeply nested JSON", () => {
   expect(prettyPrint(text) === text).toBe(true);
 });
 
-test("the diff of two texts without a common line removes and adds every line", () => {
+test("the diff of two documents without a common line removes and adds every line", () => {
   const lines = (sign: string, word: string): string[] =>
     Array.from({ length: 20_000 }, (_, i) => `${sign}${word}${i}`);
   expect(linesBetween(lines("", "a").join("\n"), lines("", "b").join("\n"))).toEqual([

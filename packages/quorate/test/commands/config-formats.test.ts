@@ -102,7 +102,7 @@ describe("format detection", () => {
     expect(await textOf(path)).toBe('{"a": 1}');
   });
 
-  test("config rollback repairs a broken text, and does not restore one", async () => {
+  test("config rollback repairs a broken document, and does not restore one", async () => {
     const path = await stored("a: 1");
     await config("set", path, "{oops", "--format", "text");
     expect(await config("rollback", path, "0")).toMatchObject({ status: 0 });
@@ -183,8 +183,8 @@ describe("config diff", () => {
   });
 
   test.each([
-    ["a broken text", "a: ["],
-    ["an empty text", ""],
+    ["a broken document", "a: ["],
+    ["an empty document", ""],
     ["3,000 new lines", Array.from({ length: 3_000 }, (_, n) => `k${n}: 1`).join("\n")],
   ])("--json returns a patch that turns the current text into a file with %s", async (_what, text) => {
     const path = await file("app.yaml", text);

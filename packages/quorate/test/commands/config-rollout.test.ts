@@ -257,7 +257,7 @@ test.each([
   expect(await write()).toMatchObject({ status, stderr: expect.not.stringContaining("mistyped") });
 });
 
-test("--if-changed writes a text once, and --wait then checks the stored version", async () => {
+test("--if-changed writes a document once, and --wait then checks the stored version", async () => {
   await using _ = await instance("a");
   const write = (): Promise<Called> => config("set", path, "{}", "--if-changed", "--wait", "--json");
   expectOutcome(await write(), 1, "rejected", [{ id: "a" }]);

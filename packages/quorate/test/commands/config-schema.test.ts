@@ -55,7 +55,7 @@ test("config set --schema writes only a valid value, and names the keys of an in
 test.each([
   ["json", "is empty"],
   ["text", "the text is"],
-])("config set --schema rejects an empty text as %s", async (format, message) => {
+])("config set --schema rejects an empty document as %s", async (format, message) => {
   expectRejected(await config("set", "/app", "", "--format", format, "--schema", schema), message);
   expect(await client.exists("/app")).toBeUndefined();
 });

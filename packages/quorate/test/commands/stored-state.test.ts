@@ -30,7 +30,7 @@ async function write(values: readonly number[], history?: number | { keep: numbe
   for (const value of values) await config.set(value);
 }
 
-/** The texts in the history, oldest first. */
+/** The documents in the history, oldest first. */
 async function kept(): Promise<number[]> {
   const versions = JSON.parse((await quorate("config", "history", "/c/app", "--json")).stdout) as { text: string }[];
   return versions.map(({ text }) => Number(text)).toReversed();

@@ -18,7 +18,7 @@ interface Options {
   readonly file?: string;
 }
 
-/** One of the two texts. */
+/** One of the two documents. */
 interface Side {
   /** For the header of the diff. */
   readonly label: string;
@@ -43,7 +43,7 @@ export function diffConfig(): Command {
       ],
       summary: "Compare two versions, or the current version with a file",
       details:
-        "Prints a unified diff of the texts, which need not parse. As diff does, exits with status 0 if they are equal and 1 if they differ. Exits with status 3 if a version is not in the history.",
+        "Prints a unified diff of the documents, which need not parse. As diff does, exits with status 0 if they are equal and 1 if they differ. Exits with status 3 if a version is not in the history.",
       examples: [
         ["config diff /config/app", "the last change"],
         ["config diff /config/app 3", "from version 3 to the current version"],
@@ -111,7 +111,7 @@ async function fileSide(out: Output, file: string): Promise<Side> {
   return { label: safeLine(file), text: decodeText(Buffer.from(data ?? ""), `the file ${file}`), origin: { file } };
 }
 
-/** The lines of the diff; none if the texts are equal. If they differ too much, one hunk replaces the whole text. */
+/** The lines of the diff; none if the documents are equal. If they differ too much, one hunk replaces all lines. */
 function unifiedDiff(before: Side, after: Side): readonly string[] {
   if (before.text === after.text) return [];
   for (const { text } of [before, after]) {

@@ -76,7 +76,7 @@ export function show(out: Output, path: string, version: ConfigVersion<string>):
 }
 
 /**
- * A codec whose values are the texts themselves, so that formatting and comments are preserved. It checks no syntax:
+ * A codec whose values are unparsed documents, so that formatting and comments are preserved. It checks no syntax:
  * call `assertWritable()` before writing with it.
  */
 function textCodec(isLenient: boolean): Codec<string> {

@@ -13,7 +13,7 @@ import { CommandError, ExitStatus, UsageError } from "../../cli/exit-status.ts";
 import type { Output } from "../../cli/output.ts";
 import { safeLine } from "../../cli/safe-text.ts";
 
-/** The format of a stored text, for commands without `--format`. */
+/** The format of a stored document, for commands without `--format`. */
 export function detectFormat(path: string, text: string): ConfigFormat {
   return storedFormats(path, text)[0] ?? fallbackFormat(text, path);
 }

@@ -111,7 +111,7 @@ export function setConfig(): Command {
 
 function isFileName(text: string, write: Parameters<typeof formatOfWrite>[0]): boolean {
   if (text === "-") return true;
-  // A plain text may well be the path of another file.
+  // A plain-text document may well be the path of another file.
   if (formatOfWrite(write) === "text") return /\.[a-z]+$/i.test(text) && basename(text) === basename(write.path);
   if (/[a-z]/i.test(text) && existsSync(text)) return true;
   // One word without a key's separator, except in a Windows drive.
