@@ -86,12 +86,11 @@ test("a hanging lookup does not block other servers and is not duplicated", asyn
   names.set("hanging", () => new Promise(() => {}));
   names.set("zk", async () => [addressOf(2)]);
   await using client = await connectTo("hanging:2181,zk:2181");
-  const before = lookups.get("hanging") ?? 0;
   routes.mode = "refuse";
   routes.cut();
   const refused = lookups.get("zk") ?? 0;
   await eventually(() => (lookups.get("zk") ?? 0) > refused + 3);
-  expect((lookups.get("hanging") ?? 0) - before).toBeLessThanOrEqual(1);
+  expect(lookups.get("hanging")).toBe(1);
   routes.mode = "pass";
   await client.whenConnected();
   expect(await memberOf(ensemble, client)).toBe(2);

@@ -129,7 +129,8 @@ describe("@RunOnSchedule()", () => {
     const times: number[] = [];
     class Report {
       @WithLock("/lock")
-      @RunOnSchedule("/schedule", { every: "1s" })
+      // The default would skip a time that a busy machine has missed.
+      @RunOnSchedule("/schedule", { every: "1s", catchUp: "all" })
       async run({ at }: ScheduledRun) {
         currentLease().assertHeld();
         if (times.push(at.getTime()) === 1) throw new Error("no database");
@@ -139,7 +140,7 @@ describe("@RunOnSchedule()", () => {
     await start({ providers: [Report] });
     await eventually(async () => expect((await outcomes())?.filter((outcome) => outcome === "done")[1]).toBe("done"));
     expect(await outcomes()).toContain("failed");
-    expect(new Set(times).size).toBe(times.length);
+    expect(times.map((at) => at - Math.min(...times))).toEqual(times.map((_, index) => index * 1_000));
     expect(logged).toContainEqual(expect.stringMatching(/\/schedule.*no database/));
   });
 

@@ -174,10 +174,11 @@ describe("a tree cache that receives an event", () => {
   });
 
   it("ignores a state that is older than the cached one", async () => {
-    await open({ "/r": stat({ czxid: 1, mzxid: 9 }) });
+    const cache = await open({ "/r": stat({ czxid: 1, mzxid: 9 }) });
     await dispatch("dataChanged", "/r");
     await respondToAll({ "/r": stat({ czxid: 1, mzxid: 8 }) });
     expect(seen).toEqual([]);
+    expect(cache.get("/r")?.stat.mzxid).toBe(9n);
   });
 
   it("removes a deleted znode's descendants, deepest first", async () => {

@@ -265,8 +265,9 @@ describe("acquire() behind another client's waiter", () => {
 
   it("waits for its turn if its permits would exceed 65% of the session's limit on ephemeral paths", async () => {
     stalled(20_000);
-    acquire(20_000, { permits: 10_000 });
+    const call = acquire(20_000, { permits: 10_000 });
     await serve();
+    expect([call.state, counts()]).toEqual(["pending", { waiters: 2, permits: 0 }]);
     expect(sent("create2 /s/leases")).toBe(0);
   });
 });
