@@ -43,6 +43,9 @@ export async function reportingIds(run: Connected, command: Command, path: strin
 }
 
 type WriteDetails = { readonly ids?: readonly string[]; readonly isCreated?: boolean; readonly text?: string };
+type WaitResult = { state: ConfigInstance["state"] | "replaced" | "unreported"; instances: ConfigInstance[] };
+type Write = { watcher: ConfigWatcher<string>; written: ConfigVersion<string>; isCreated: boolean };
+type Rollout = Write & WaitResult & { minInstances: number; seen: ReadonlyMap<string, number> };
 
 /**
  * Prints the result of a write. With `--wait`, it also waits for the instances.
@@ -60,7 +63,6 @@ export async function finishWrite(
   const { wait, minInstances = 0 } = command.opts<{ wait?: number; minInstances?: number }>();
   if (wait === undefined) return out.applied(versionJson(path, written), () => out.line(text));
   if (!out.isJson) out.line(text);
-  const subject = `version ${written.version}`;
   const seen = countsOf(ids);
   let gone: string[] = [];
   const polling = awaitInstances(run, path, written, wait, minInstances, (current) => {
@@ -71,9 +73,17 @@ export async function finishWrite(
   const outcome = await waiting.catch(() => ({ state: "unknown", instances: [] }));
   if (gone.length > 0) out.warn(`stopped reporting during the wait: ${safeLine(list(gone))}`);
   out.applied({ ...versionJson(path, written), ...outcome, gone }, () => {});
-  const { state, instances } = await waiting.catch((error: unknown) => {
-    throw withProgress(run, error, `${subject} is stored`);
+  const result = await waiting.catch((error: unknown) => {
+    throw withProgress(run, error, `version ${written.version} is stored`);
   });
+  return reportOutcome(run, command, { ...result, watcher, written, minInstances, isCreated, seen });
+}
+
+/** Prints that all instances have applied the version, or throws a `CommandError` that says why not. */
+async function reportOutcome(run: Connected, command: Command, rollout: Rollout): Promise<void> {
+  const { state, instances, watcher, written, minInstances, isCreated, seen } = rollout;
+  const [{ out }, { path }] = [run, watcher];
+  const subject = `version ${written.version}`;
   const some = instances.filter((one) => one.state === state);
   const names = `${some.length} of ${instances.length} (${list(some.map(({ id }) => id))})`;
   if (state === "applied") return out.isJson ? undefined : out.note(`${subject} is applied by ${safeLine(names)}`);
@@ -109,7 +119,7 @@ async function awaitInstances(
   waitMs: number,
   minInstances: number,
   onPoll: (counts: ReadonlyMap<string, number>) => void,
-): Promise<{ state: ConfigInstance["state"] | "replaced" | "unreported"; instances: ConfigInstance[] }> {
+): Promise<WaitResult> {
   const endsAt = timers.performance.now() + waitMs;
   const read = instanceReader(client, path);
   // If the reports had no directory before the write, the first report does not mean that all instances have reported.
