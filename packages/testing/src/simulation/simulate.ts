@@ -1,8 +1,9 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { types } from "node:util";
 import { InvalidArgumentError } from "@quorate/core";
-import { checkInteger, invalidArgument, isSimulationRunning } from "@quorate/core/internal";
+import { checkCallOptions, checkInteger, invalidArgument, isSimulationRunning } from "@quorate/core/internal";
 import { QuorateError } from "@quorate/protocol";
+import { throwIfAborted } from "../ensemble/wait.ts";
 import type { RunPlan } from "./faults/draw-faults.ts";
 import { patchGlobals } from "./time/patch-globals.ts";
 import { SimulatedWorld, type World } from "./world.ts";
@@ -12,6 +13,8 @@ export interface SimulateOptions {
   readonly runs?: number | undefined;
   /** The first seed. Default 1, so that tests are reproducible. */
   readonly seed?: number | undefined;
+  /** Ends the simulation. Pass the test's signal, or the simulation keeps running after the test's timeout. */
+  readonly signal?: AbortSignal | undefined;
 }
 
 /** A run failed. `cause` is the error thrown by the callback or by one of its processes. */
@@ -31,19 +34,27 @@ export class SimulationError extends QuorateError {
   }
 }
 
+type Scenario = (world: World) => unknown;
+
+/** The simulation that is running in this thread. */
+let running: { readonly signal: AbortSignal | undefined; readonly result: Promise<void> } | undefined;
+
 /**
  * Runs `scenario` in a series of simulated worlds, each with its own order of events and faults.
  *
  * @throws SimulationError for the first run that fails; InvalidArgumentError for invalid options, or if another
- *   simulation is running in this thread
+ *   simulation is running in this thread; AbortedError if `signal` aborts
  */
 export async function simulate(
-  { seed, runs = seed === undefined ? 100 : 1 }: SimulateOptions,
+  { seed, runs = seed === undefined ? 100 : 1, signal }: SimulateOptions,
   scenario: (world: World) => unknown,
 ): Promise<void> {
   checkInteger("runs", runs, { min: 1, max: Number.MAX_SAFE_INTEGER });
   const first = seed ?? 1;
   if (!Number.isSafeInteger(first)) throw invalidArgument("seed", "a safe integer", first);
+  checkCallOptions({ signal }, { op: "simulate" });
+  // After a timeout, the next test begins before the aborted simulation has ended.
+  if (running?.signal?.aborted) await Promise.allSettled([running.result]);
   if (isSimulationRunning()) {
     throw new InvalidArgumentError("another simulation is running in this thread: run simulations one at a time");
   }
@@ -52,16 +63,18 @@ export async function simulate(
   // The globals are patched once for all runs.
   const restore = patchGlobals({ isInside: () => context.getStore() === true, exit: (run) => context.run(false, run) });
   try {
-    await context.run(true, () => runSeeds(first, runs, scenario));
+    running = { signal, result: context.run(true, () => runSeeds(first, runs, scenario, signal)) };
+    await running.result;
   } finally {
+    running = undefined;
     restore();
     context.disable();
   }
 }
 
-async function runSeeds(first: number, runs: number, scenario: (world: World) => unknown): Promise<void> {
+async function runSeeds(first: number, runs: number, scenario: Scenario, signal?: AbortSignal): Promise<void> {
   for (let seed = first; seed < first + runs; seed++) {
-    const plan: RunPlan = { seed, skipped: new Set() };
+    const plan: RunPlan = { seed, skipped: new Set(), signal };
     const failure = await withoutTraces(() => failureOf(plan, scenario));
     if (failure === undefined) continue;
     // Repeat the run with stack traces enabled.
@@ -86,22 +99,23 @@ interface Failure {
   readonly error: unknown;
 }
 
-async function failureOf(plan: RunPlan, scenario: (world: World) => unknown): Promise<Failure | undefined> {
+async function failureOf(plan: RunPlan, scenario: Scenario): Promise<Failure | undefined> {
   const world = new SimulatedWorld(plan);
   try {
     await world.play(scenario);
     return undefined;
   } catch (error) {
+    throwIfAborted(plan.signal);
     return { world, error };
   }
 }
 
 /** Shrinks a failure: removes faults one at a time, last first, keeping each removal if the run still fails. */
-async function shrink(failure: Failure, scenario: (world: World) => unknown): Promise<Failure> {
+async function shrink(failure: Failure, scenario: Scenario): Promise<Failure> {
   let least = failure;
   for (const fault of [...failure.world.injected].toReversed()) {
-    const { seed, skipped } = least.world.plan;
-    const smaller = await failureOf({ seed, skipped: new Set([...skipped, fault]) }, scenario);
+    const { plan } = least.world;
+    const smaller = await failureOf({ ...plan, skipped: new Set([...plan.skipped, fault]) }, scenario);
     if (smaller !== undefined) least = smaller;
   }
   return least;

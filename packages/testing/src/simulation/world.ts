@@ -1,4 +1,5 @@
 import type { Transport } from "@quorate/core";
+import { throwIfAborted } from "../ensemble/wait.ts";
 import { type EnsembleSettings, SimulatedEnsemble } from "./ensemble/ensemble.ts";
 import { drawFaults, type FaultOptions, type FaultTargets, type RunPlan } from "./faults/draw-faults.ts";
 import { Network } from "./network.ts";
@@ -193,6 +194,7 @@ export class SimulatedWorld implements World, FaultTargets, Environment {
    * @throws the error that fails the run
    */
   #step(): boolean {
+    throwIfAborted(this.plan.signal);
     if (this.#failure !== undefined) throw this.#failure.error;
     this.#runDeferred();
     if (this.#isOver) return true;

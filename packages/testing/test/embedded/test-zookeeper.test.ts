@@ -33,6 +33,18 @@ it("TestZooKeeper.open() starts a server or creates a chroot on a shared one, an
   await expect(connect(own.connectString, { connectTimeoutMs: 300 })).rejects.toMatchObject({ code: "CONNECT" });
 });
 
+it("close() stops the server even if a client waits for a fake timer that never fires", async () => {
+  vi.useFakeTimers();
+  const zookeeper = await TestZooKeeper.open();
+  const client = await zookeeper.connect();
+  vi.advanceTimersByTime(60_000);
+  void client.close();
+  await zookeeper.close();
+  await vi.advanceTimersByTimeAsync(60_000); // lets the client finish closing
+  vi.useRealTimers();
+  await expect(connect(zookeeper.connectString, { connectTimeoutMs: 300 })).rejects.toMatchObject({ code: "CONNECT" });
+});
+
 it("close() closes the clients that are still open", async () => {
   const zookeeper = await TestZooKeeper.open();
   const client = await zookeeper.connect();

@@ -1,5 +1,5 @@
 import { type Client, type ConnectOptions, connect, parseConnectString, systemRandom, wireDriver } from "@quorate/core";
-import { checkOptions, defineOptions, type OptionNames } from "@quorate/core/internal";
+import { checkOptions, defineOptions, type OptionNames, realTimers } from "@quorate/core/internal";
 import { queryServer } from "../../ensemble/ensemble-member.ts";
 import { EmbeddedServer } from "../embedded-server.ts";
 import type { Leaks } from "../leaks.ts";
@@ -89,7 +89,10 @@ export class TestZooKeeper implements AsyncDisposable {
     });
   }
 
-  /** Closes the clients that are still open, and stops the server or deletes the chroot. Idempotent. */
+  /**
+   * Closes the clients that are still open, waits up to 3 s of real time for them, and then stops the server or deletes
+   * the chroot. Idempotent.
+   */
   close(): Promise<void> {
     this.#closing ??= this.#close();
     return this.#closing;
@@ -110,7 +113,11 @@ export class TestZooKeeper implements AsyncDisposable {
   }
 
   async #close(): Promise<void> {
-    await Promise.all([...this.#clients].map((client) => client.close()));
+    // A disconnected client waits for a timer, which never fires if it is a fake one.
+    let timer: NodeJS.Timeout | undefined;
+    const timeout = new Promise<void>((resolve) => (timer = realTimers.setTimeout(resolve, 3_000)));
+    await Promise.race([Promise.all([...this.#clients].map((client) => client.close())), timeout]);
+    realTimers.clearTimeout(timer);
     if (this.#own !== undefined) return this.#own.close();
     await this.#administer((admin) => admin.delete(this.#chroot, { recursive: true }));
   }

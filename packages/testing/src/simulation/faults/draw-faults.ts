@@ -32,6 +32,8 @@ export interface RunPlan {
   readonly seed: number;
   /** The numbers of the faults to skip. Faults are numbered in the order in which the seed generates them. */
   readonly skipped: ReadonlySet<number>;
+  /** Ends the run early. */
+  readonly signal?: AbortSignal | undefined;
 }
 
 /**
