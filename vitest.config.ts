@@ -7,8 +7,11 @@ import { homeOfRelease, type Release } from "./test/support/releases.ts";
 import { SlowFirstSequencer } from "./test/support/sequencer.ts";
 import { selectTiers, type TieredProject } from "./test/support/tiers.ts";
 
-/** Tests run from the sources: the packages' `@quorate/source` export condition points there. */
-const conditions = ["@quorate/source", "node", "import", "default"];
+/**
+ * Tests run from the sources: the packages' `@quorate/source` export condition points there. Do not add "import":
+ * Node.js would apply it to require() too, and Express would get the ES module of its dependency is-promise.
+ */
+const conditions = ["@quorate/source", "node", "default"];
 /**
  * Restricts vitest's module cache to workers. In the main process it returns bytes instead of strings, so an error in a
  * global setup would abort the run.
@@ -48,8 +51,6 @@ interface Project extends TieredProject {
   readonly isAvailable?: boolean;
   /** A module that replaces `@quorate/core`. */
   readonly core?: string;
-  /** Replaces the export conditions of the workers. */
-  readonly workerConditions?: string[];
 }
 
 const defaults = {
@@ -122,6 +123,7 @@ const projects: readonly Project[] = [
     deferred: [
       // Slow.
       "examples/box-office/test/box-office.embedded.test.ts",
+      "examples/service-tests/test/replica.embedded.test.ts",
       "packages/config/test/limits/bad-writes.test.ts",
       "packages/config/test/values/random-updates.test.ts",
       "packages/core/test/wire/outages.test.ts",
@@ -318,8 +320,6 @@ const projects: readonly Project[] = [
     name: "nestjs",
     tier: "extended",
     include: ["packages/nestjs/test/**/*.test.ts", "test/nestjs/*.test.ts"],
-    // Node.js would apply "import" to require() too, and Express would get the ES module of its dependency is-promise.
-    workerConditions: conditions.filter((condition) => condition !== "import"),
     isolate: true,
     globalSetup: [build],
     testTimeout: 300_000,
@@ -345,19 +345,11 @@ const projects: readonly Project[] = [
 ];
 
 function configure(project: Project): TestProjectInlineConfiguration[] {
-  const {
-    tier: _tier,
-    deferred: _deferred,
-    isAvailable = true,
-    core,
-    workerConditions = conditions,
-    setupFiles = [],
-    ...options
-  } = project;
+  const { tier: _tier, deferred: _deferred, isAvailable = true, core, setupFiles = [], ...options } = project;
   if (!isAvailable) return [];
   const alias = core === undefined ? [] : [{ find: /^@quorate\/core$/, replacement: join(import.meta.dirname, core) }];
   const test = { ...defaults, ...options, setupFiles: ["test/support/quiet-logger.ts", setupFiles].flat() };
-  return [{ ...shared, resolve: { conditions, alias }, ssr: { resolve: { conditions: workerConditions } }, test }];
+  return [{ ...shared, resolve: { conditions, alias }, ssr: { resolve: { conditions } }, test }];
 }
 
 export default defineConfig(({ mode }) => ({

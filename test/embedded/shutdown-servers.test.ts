@@ -1,7 +1,6 @@
 import { once } from "node:events";
 import http from "node:http";
 import https from "node:https";
-import { createRequire } from "node:module";
 import { type AddressInfo, createConnection, type Server } from "node:net";
 import { text } from "node:stream/consumers";
 import { setImmediate as nextImmediate } from "node:timers/promises";
@@ -9,6 +8,7 @@ import { getRequestListener, serve } from "@hono/node-server";
 import { type Client, connect, InvalidArgumentError, type ShutdownOptions } from "@quorate/core";
 import { drainOf } from "@quorate/core/internal";
 import { EmbeddedServer } from "@quorate/testing";
+import express from "express";
 import { fastify } from "fastify";
 import { Hono } from "hono";
 import { streamSSE } from "hono/streaming";
@@ -17,12 +17,6 @@ import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } fro
 import { certificateFor } from "../support/certificates.ts";
 
 // shutdown.test.ts checks the deadlines in virtual time.
-
-// The tests' export condition "import" also applies to require(), so Express would get this dependency's ES module.
-const load = createRequire(import.meta.url);
-const isPromise = load("is-promise") as { readonly default?: unknown };
-Object.assign(load.cache[load.resolve("is-promise")] ?? {}, { exports: isPromise.default ?? isPromise });
-const { default: express } = await import("express");
 
 const host = "127.0.0.1";
 const keyPair = await certificateFor(host);
