@@ -25,7 +25,7 @@ test.for(["before", "after"] as const)(
     await using client = await zookeeper.connect();
     const ledger = new Ledger(client);
     const count = (await ledger.entries()).length;
-    zookeeper.server?.failNext({ op: "multi", when });
+    zookeeper.server?.failNext({ op: "multi", path: /^\/ledger\//, when });
     await expect(ledger.book("perhaps")).rejects.toMatchObject({ code: "CONNECTION_LOSS", outcome: "unknown" });
     expect(await ledger.entries()).toHaveLength(when === "after" ? count + 1 : count);
   },

@@ -60,7 +60,7 @@ export const lines: Readonly<Record<string, Line>> = {
   "npm start --workspace examples/worker-pool": { inRepository: true, shows: /worker-3 has 0 1 2 3/ },
   "npm start --workspace examples/hot-config": { inRepository: true, shows: /updated limits/ },
   "npm start --workspace examples/http-services": { inRepository: true, shows: /Hello Ada/ },
-  "npm start --workspace examples/service-tests -- embedded": { inRepository: true, shows: /4 passed/ },
+  "npm start --workspace examples/service-tests -- embedded": { inRepository: true, shows: /12 passed/ },
   // Only packing records a commit.
   "node -p \"require('@quorate/core/package.json').gitHead\"": { inRepository: true, shows: /^undefined\n$/ },
   "quorate get /config/app": { shows: /^\{"limit":10\}$/ },
