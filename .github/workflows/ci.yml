@@ -12,14 +12,19 @@ jobs:
   quick:
     runs-on: ubuntu-latest
     timeout-minutes: 35
+    strategy:
+      fail-fast: false
+      matrix:
+        # The npm package `zookeeper` does not compile on Node.js 26, and the checks and the other tiers need it.
+        node: ["24", "26"]
     steps:
       - uses: actions/checkout@v5
         with: { persist-credentials: false }
       - uses: actions/setup-node@v5
-        with: { node-version: "24", cache: npm }
+        with: { node-version: "${{ matrix.node }}", cache: npm }
       - run: npm test
       - run: npm run check
-        if: ${{ !cancelled() }}
+        if: ${{ !cancelled() && matrix.node == '24' }}
   test:
     runs-on: ubuntu-latest
     timeout-minutes: 110
