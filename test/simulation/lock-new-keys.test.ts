@@ -73,7 +73,8 @@ describe.for(["3.8.0", "3.9.6"])("on ZooKeeper %s", (version) => {
         expect(requests[0]).toBe("multi");
 
         await sleep(10_000);
-        await ensemble.reapContainers();
+        ensemble.reapContainers();
+        await sleep(100);
         for (const key of ["a", "b", "c"]) expect(await other.exists(`/locks/${key}`)).toBeUndefined();
       }),
   );

@@ -15,14 +15,14 @@ test.each([["unfenced", unfenced] as const, ["fenced", fenced] as const])(
   },
 );
 
-test("the simulation finds a seat that is sold twice without fencing", async () => {
-  const found = simulate({ runs: 1_000 }, (world) => evening(world, unfenced));
+test("the simulation finds a seat that is sold twice without fencing", async ({ signal }) => {
+  const found = simulate({ runs: 1_000, signal }, (world) => evening(world, unfenced));
   await expect(found).rejects.toThrow(SimulationError);
   await expect(found).rejects.toThrow(/seat \d+ was sold to/);
 }, 300_000);
 
 test(
   "the simulation finds no seat that is sold twice with fencing",
-  () => simulate({ runs: 20 }, (world) => evening(world, fenced)),
+  ({ signal }) => simulate({ runs: 20, signal }, (world) => evening(world, fenced)),
   300_000,
 );

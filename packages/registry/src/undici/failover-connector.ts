@@ -1,6 +1,6 @@
 // oxlint-disable-next-line no-restricted-imports -- undici opens the socket, and this module only limits its handshake
 import { isIP, type Socket } from "node:net";
-import { timers } from "@quorate/core/internal";
+import { messageOf, timers } from "@quorate/core/internal";
 import { Agent, buildConnector, errors, Pool } from "undici";
 
 /** Allows for one lost SYN, which Linux retransmits after a second. */
@@ -47,5 +47,5 @@ const givenUp = `timed out after ${failoverMs} ms`;
 
 /** Whether a handshake was given up for another instance, although its host may only be busy. */
 export function wasGivenUp(error: Error): boolean {
-  return String(error.message).endsWith(givenUp);
+  return messageOf(error).endsWith(givenUp);
 }

@@ -62,7 +62,8 @@ async function ignoredKeys(format: Format<unknown>, schema: Schema, text: string
       const suspect = { name: prefix + key };
       if (!Object.hasOwn(output, key)) unread.add(suspect);
       else item = watched(item, output[key], `${prefix}${tokenPattern.test(key) ? "*" : key}.`);
-      Object.defineProperty(copy, key, { get: () => (unread.delete(suspect), item), set: (next) => (item = next) });
+      const set = (next: unknown): void => void (item = next);
+      Object.defineProperty(copy, key, { get: () => (unread.delete(suspect), item), set });
     }
     return copy;
   };
