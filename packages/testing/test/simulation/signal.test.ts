@@ -54,3 +54,14 @@ test("simulate() rejects a signal that is not an AbortSignal", async () => {
   const simulation = simulate({ signal: new AbortController() }, () => {});
   await expect(simulation).rejects.toThrow("signal must be an AbortSignal");
 });
+
+test("an aborted simulate() does not reinstall fake timers that a hook has removed", async () => {
+  const realSetTimeout = setTimeout;
+  const controller = new AbortController();
+  vi.useFakeTimers({ toFake: ["setTimeout"] });
+  const simulation = simulate({ signal: controller.signal }, (world) => world.run("1s"));
+  controller.abort(reason);
+  vi.useRealTimers();
+  await expect(simulation).rejects.toMatchObject(aborted);
+  expect(setTimeout).toBe(realSetTimeout);
+});

@@ -78,6 +78,8 @@ export function patchGlobals(scope: SimulationScope = wholeThread): () => void {
       const replacement = scoped(simulated, Reflect.get(owner, name));
       Object.defineProperty(owner, name, { configurable: true, enumerable: true, ...replacement });
       undo.push(() => {
+        // After a test's timeout, its runner may already have installed or removed fake timers.
+        if (Object.getOwnPropertyDescriptor(owner, name)?.value !== replacement.value) return;
         if (before === undefined) Reflect.deleteProperty(owner, name);
         else Object.defineProperty(owner, name, before);
       });
