@@ -2,8 +2,9 @@ import { mkdir, mkdtemp, readFile, rm, symlink, writeFile } from "node:fs/promis
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { LocalCluster } from "@quorate/testing";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { isFree } from "../../packages/testing/src/ensemble/free-ports.ts";
+import { javaRuntime } from "../../packages/testing/src/ensemble/process/java-runtime.ts";
 import { eventually } from "../support/eventually.ts";
 import { providersHere } from "../support/providers.ts";
 
@@ -19,6 +20,7 @@ describe.runIf((await providersHere()).includes("process"))("a local cluster of 
   });
 
   afterEach(async () => {
+    vi.unstubAllEnvs();
     await LocalCluster.remove(directory);
     await rm(root, { recursive: true });
   });
@@ -38,6 +40,34 @@ describe.runIf((await providersHere()).includes("process"))("a local cluster of 
     await Promise.all([cluster.start(1), cluster.start(1)]);
     await cluster.ready();
     expect((await readFile(join(directory, "1", "log"), "utf8")).match(/Starting server/g)).toHaveLength(1);
+  });
+
+  describe.skipIf(process.platform === "win32")("the check of Java", () => {
+    /** Wraps Java in a script that runs `command` in place of `java -version`. */
+    async function replaceVersionCheck(command: string): Promise<void> {
+      const { java } = await javaRuntime();
+      const script = `#!/bin/sh\nif [ "$1" = -version ]; then ${command}; fi\nexec '${java}' "$@"\n`;
+      await mkdir(join(root, "bin"));
+      await writeFile(join(root, "bin", "java"), script, { mode: 0o755 });
+      vi.stubEnv("JAVA_HOME", root);
+    }
+
+    test("kills a java -version that hangs, and the member still starts", async () => {
+      await LocalCluster.create(directory, options);
+      const pidFile = join(root, "pid");
+      await replaceVersionCheck(`trap '' TERM; echo $$ > '${pidFile}'; exec sleep 600`);
+      const cluster = await LocalCluster.open(directory);
+      const pid = Number(await readFile(pidFile, "utf8"));
+      expect(() => process.kill(pid, 0)).toThrow("ESRCH");
+      await cluster?.start(1);
+      await cluster?.ready();
+      expect(await cluster?.leader()).toBe(1);
+    });
+
+    test.for(["exit 1", "kill -KILL $$"])("rejects a java -version that ends with %s", async (command) => {
+      await replaceVersionCheck(command);
+      await expect(LocalCluster.create(directory, options)).rejects.toThrow("cannot find Java");
+    });
   });
 
   test("ready() rejects with the output of the only member if it has already exited", async () => {

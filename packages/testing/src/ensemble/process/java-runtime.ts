@@ -1,4 +1,4 @@
-import { execFile } from "node:child_process";
+import { type ExecFileException, execFile } from "node:child_process";
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
@@ -12,6 +12,8 @@ export interface JavaRuntime {
 
 export const processAdvice =
   "install Java and ZooKeeper (on Debian or Ubuntu: apt-get install default-jre-headless libzookeeper-java; elsewhere set JAVA_HOME, and ZOOKEEPER_HOME to an unpacked Apache ZooKeeper)";
+
+const versionTimeoutMs = 10_000;
 
 const debianJars = "/usr/share/java";
 
@@ -63,9 +65,10 @@ function findClassPath(home: string | undefined): string | undefined {
 
 async function runs(java: string): Promise<boolean> {
   try {
-    await promisify(execFile)(java, ["-version"]);
+    await promisify(execFile)(java, ["-version"], { timeout: versionTimeoutMs, killSignal: "SIGKILL" });
     return true;
-  } catch {
-    return false;
+  } catch (error) {
+    // A Java that timed out is installed, and may only be slow. If it is broken, the wait for the members reports that.
+    return (error as ExecFileException).killed === true;
   }
 }
