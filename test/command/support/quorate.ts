@@ -1,5 +1,6 @@
+import { spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
-import { vi } from "vitest";
+import { TestRunner, vi } from "vitest";
 import { call } from "../../../packages/quorate/test/support/call.ts";
 import { type ProcessOptions, type Result, RunningProcess } from "../../support/running-process.ts";
 
@@ -14,6 +15,24 @@ export class QuorateProcess extends RunningProcess {
   constructor(args: readonly string[], { connect, env = {}, ...options }: QuorateOptions = {}) {
     const given = connect === undefined ? {} : { QUORATE_CONNECT: connect };
     super(process.execPath, [bin, ...args], { ...options, env: { ...given, ...env } });
+    this.#reportOnTimeout(args);
+  }
+
+  /** Vitest's own error for a timeout does not say which of a test's commands hangs, or what it waits for. */
+  #reportOnTimeout(args: readonly string[]): void {
+    const context = TestRunner.getCurrentTest()?.context;
+    if (context === undefined) return;
+    const report = (): void => {
+      const pid = String(this.pid);
+      const ps = spawnSync("ps", ["-o", "pid,stat,etime,time,wchan:24,args", "-p", pid, "--ppid", pid]);
+      const state = [ps.stdout, `stdout: ${this.stdout.slice(-1000)}`, `stderr: ${this.stderr.slice(-1000)}`];
+      context.onTestFailed(() => {
+        throw new Error(`quorate ${args.join(" ")} was still running:\n${state.join("\n")}`);
+      });
+    };
+    const removeListener = (): void => context.signal.removeEventListener("abort", report);
+    context.signal.addEventListener("abort", report);
+    this.result.then(removeListener, removeListener);
   }
 }
 
