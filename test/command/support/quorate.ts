@@ -1,4 +1,5 @@
 import { spawnSync } from "node:child_process";
+import { setMaxListeners } from "node:events";
 import { fileURLToPath } from "node:url";
 import { TestRunner, vi } from "vitest";
 import { call } from "../../../packages/quorate/test/support/call.ts";
@@ -21,7 +22,8 @@ export class QuorateProcess extends RunningProcess {
   /** Vitest's own error for a timeout does not say which of a test's commands hangs, or what it waits for. */
   #reportOnTimeout(args: readonly string[]): void {
     const context = TestRunner.getCurrentTest()?.context;
-    if (context === undefined) return;
+    // Among concurrent tests, the current one may not be the caller.
+    if (context === undefined || context.task.concurrent === true) return;
     const report = (): void => {
       const pid = String(this.pid);
       const ps = spawnSync("ps", ["-o", "pid,stat,etime,time,wchan:24,args", "-p", pid, "--ppid", pid]);
@@ -31,6 +33,7 @@ export class QuorateProcess extends RunningProcess {
       });
     };
     const removeListener = (): void => context.signal.removeEventListener("abort", report);
+    setMaxListeners(0, context.signal);
     context.signal.addEventListener("abort", report);
     this.result.then(removeListener, removeListener);
   }
