@@ -1,6 +1,6 @@
 import { spawnSync } from "node:child_process";
-import { setMaxListeners } from "node:events";
 import { fileURLToPath } from "node:url";
+import { onAbort } from "@quorate/core/internal";
 import { TestRunner, vi } from "vitest";
 import { call } from "../../../packages/quorate/test/support/call.ts";
 import { type ProcessOptions, type Result, RunningProcess } from "../../support/running-process.ts";
@@ -24,17 +24,14 @@ export class QuorateProcess extends RunningProcess {
     const context = TestRunner.getCurrentTest()?.context;
     // Among concurrent tests, the current one may not be the caller.
     if (context === undefined || context.task.concurrent === true) return;
-    const report = (): void => {
+    const removeListener = onAbort(context.signal, () => {
       const pid = String(this.pid);
       const ps = spawnSync("ps", ["-o", "pid,stat,etime,time,wchan:24,args", "-p", pid, "--ppid", pid]);
       const state = [ps.stdout, `stdout: ${this.stdout.slice(-1000)}`, `stderr: ${this.stderr.slice(-1000)}`];
       context.onTestFailed(() => {
         throw new Error(`quorate ${args.join(" ")} was still running:\n${state.join("\n")}`);
       });
-    };
-    const removeListener = (): void => context.signal.removeEventListener("abort", report);
-    setMaxListeners(0, context.signal);
-    context.signal.addEventListener("abort", report);
+    });
     this.result.then(removeListener, removeListener);
   }
 }
