@@ -102,7 +102,7 @@ export interface ConnectOptions {
   readonly acl?: readonly Acl[] | undefined;
   /**
    * The largest request that the servers accept (their `jute.maxbuffer`), in bytes. The paths of a session's ephemeral
-   * znodes may total 15/16 of it. Default 1 048 575.
+   * znodes may total 15/16 of it, and a transaction with its expanded `creatorAcl` twice as much. Default 1 048 575.
    */
   readonly maxRequestBytes?: number | undefined;
   /** Default `wireDriver()`, which implements the protocol in TypeScript. */

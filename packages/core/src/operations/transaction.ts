@@ -50,6 +50,7 @@ export interface Transaction {
    *
    * @returns one result for each operation, in order
    * @throws ServerError of the first operation that failed, with its `index`
+   * @throws TooLargeError, before anything is sent, if the request or its expanded `creatorAcl` exceeds the limit
    * @throws UnsupportedError, before anything is sent, if the driver does not support transactions
    */
   commit(options?: CallOptions): Promise<TransactionResult[]>;

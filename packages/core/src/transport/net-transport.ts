@@ -1,6 +1,7 @@
+import { X509Certificate } from "node:crypto";
 import { lookup } from "node:dns/promises";
 import { readSync } from "node:fs";
-import { connect as connectTcp, isIP, type Socket } from "node:net";
+import { connect as connectTcp, isIP, Socket } from "node:net";
 import type { TlsOptions } from "../driver/tls-options.ts";
 import type { ByteStream, ExitStreams, StreamEvents, StreamTarget, Transport } from "./transport.ts";
 import { connectInWorker, retainSocketWorker } from "./worker-sockets.ts";
@@ -57,6 +58,23 @@ function withReason(events: StreamEvents, reloadError: Error): StreamEvents {
 /** Loads `node:tls` lazily, because it adds milliseconds to startup and most connections are plaintext. */
 function tlsModule(): typeof import("node:tls") {
   return process.getBuiltinModule("node:tls");
+}
+
+/**
+ * The subjects of the client's own certificates, each with one line for each attribute.
+ *
+ * @throws if a certificate cannot be read
+ */
+export function subjectsOf({ cert, pfx, passphrase }: TlsOptions): readonly string[] {
+  const subjects = [cert || []].flat().map((pem) => new X509Certificate(pem).subject);
+  for (const archive of [pfx || []].flat()) {
+    // Node.js reads PKCS #12 only for a socket. This one never connects.
+    const secureContext = tlsModule().createSecureContext({ pfx: [archive], passphrase });
+    const socket = new (tlsModule().TLSSocket)(new Socket(), { secureContext });
+    subjects.push((socket.getX509Certificate() as X509Certificate).subject);
+    socket.destroy();
+  }
+  return subjects;
 }
 
 /** Each chunk is consumed before the next read, so all sockets can share one buffer. */
