@@ -81,11 +81,16 @@ describe("a server restarts after the largest accepted transaction() with creato
   let ensemble: ZooKeeperEnsemble;
   let ca: string;
 
-  function issue(subject: string): { pem: { ca: string; key: Buffer; cert: Buffer }; pfx: Buffer } {
+  function issue(
+    subject: string,
+    stringMask = "utf8only",
+  ): { pem: { ca: string; key: Buffer; cert: Buffer }; pfx: Buffer } {
     const openssl = (line: string, ...args: string[]): Buffer =>
       execFileSync("openssl", [...line.split(" "), ...args], { cwd: directory, stdio: "pipe" });
     const newKey = "-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout key";
-    openssl(`req -config /dev/null -x509 ${newKey} -CA ca -CAkey ca -out cert -utf8 -subj`, subject);
+    writeFileSync(join(directory, "config"), `[req]\nstring_mask=${stringMask}\n`);
+    const altName = "-addext subjectAltName=critical,DNS:orders";
+    openssl(`req -config config -x509 ${newKey} ${altName} -CA ca -CAkey ca -out cert -utf8 -subj`, subject);
     const pem = { ca, key: readFileSync(join(directory, "key")), cert: readFileSync(join(directory, "cert")) };
     return { pem, pfx: openssl("pkcs12 -export -inkey key -in cert -passout pass:secret") };
   }
@@ -144,11 +149,25 @@ describe("a server restarts after the largest accepted transaction() with creato
     await expectLargestToSurvive(ensemble, client);
   });
 
-  test("with a certificate that is renewed with a longer subject during the session", async () => {
-    let tls = issue("/CN=orders").pem;
-    await using client = await open(ensemble.secureConnectString, { tls: () => tls });
+  test("with a subject in the encoding T61String", async () => {
+    const tls = issue(`${company}/OU=${"é".repeat(60)}`, "nombstr").pem;
+    await using client = await open(ensemble.secureConnectString, { tls });
+    await expectLargestToSurvive(ensemble, client);
+  });
+
+  test("with an empty subject, and schemes that add no identity", async () => {
+    const auth = [digest(longName), ...["x509", "ip"].map((scheme) => ({ scheme, credential: "none" }))];
+    await using client = await open(ensemble.secureConnectString, { tls: issue("/").pem, auth });
+    await expectLargestToSurvive(ensemble, client);
+  });
+
+  test.each(["function", "object"])("with a tls %s whose subject grows during the session", async (form) => {
+    const tls = issue("/CN=orders").pem;
+    await using client = await open(ensemble.secureConnectString, {
+      tls: form === "object" ? tls : () => ({ ...tls }),
+    });
     const session = await client.whenConnected();
-    tls = issue(company.repeat(2)).pem;
+    Object.assign(tls, issue(company.repeat(2)).pem);
     await ensemble.restart(1);
     await eventually(async () => (await client.whoAmI()).some(({ user }) => user.includes("California")));
     await expectLargestToSurvive(ensemble, client);

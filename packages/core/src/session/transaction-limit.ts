@@ -9,6 +9,8 @@ import { subjectsOf } from "../transport/net-transport.ts";
 const fixedBytes = { transaction: 48, create: 42, otherWrite: 20, aclEntry: 12 };
 /** The allowance for an id that only the server knows. */
 const unknownIdBytes = 256;
+/** A credential of these schemes adds no entry to an `auth` ACL. A certificate counts without one. */
+const schemesWithoutEntry = new Set(["ensemble", "ip", "x509"]);
 
 /**
  * Estimates the size of a write on the servers. The leader replaces an `auth` ACL with the session's identities in each
@@ -27,16 +29,17 @@ export class TransactionLimit {
     for (const credential of credentials) this.addCredential(credential);
     if (sasl !== undefined) this.#add("sasl", Buffer.byteLength(sasl.username));
     if (tls !== undefined && tls.current === undefined) this.#addCertificate({ options: tls });
-    const current = tls?.current;
     this.driverOptions = {
       ...options,
-      ...(current && { tls: { ...tls, current: () => this.#addCertificate(current()) } }),
+      // An application can also renew its certificate by changing a plain object.
+      tls: tls && { ...tls, current: () => this.#addCertificate(tls.current?.() ?? { options: tls }) },
       ...(saslMechanism && { saslMechanism: this.#observe(saslMechanism) }),
     };
   }
 
   addCredential(added: Credential): void {
     const { scheme, credential } = added;
+    if (schemesWithoutEntry.has(scheme)) return;
     for (const key of this.#entries.keys())
       if (typeof key === "object" && key.scheme === scheme && Buffer.compare(key.credential, credential) === 0) return;
     this.#add(added, scheme === "digest" ? digestIdBytes(credential) : unknownIdBytes);
@@ -118,6 +121,7 @@ function certificateIdBytes(tls: TlsOptions): readonly number[] {
 function attributeBytes(attribute: string): number {
   // Any other attribute, such as an e-mail address, becomes its OID and hexadecimal digits.
   if (!/^(CN|OU?|L|ST|C|DC|UID|street)=/.test(attribute)) return 2 * Buffer.byteLength(attribute) + 26;
-  // Only Java escapes "=" and "#", and the log needs three bytes for a surrogate. The first "=" counts the separator.
-  return Buffer.byteLength(attribute) + (attribute.match(/[=#\ud800-\udfff]/g)?.length ?? 0);
+  // Only Java escapes "=" and "#", and the first "=" counts the separator. The log needs three bytes for a surrogate,
+  // and for an accented letter of a T61String.
+  return Buffer.byteLength(attribute) + (attribute.match(/[=#\x80-\xff\ud800-\udfff]/g)?.length ?? 0);
 }

@@ -65,16 +65,17 @@ function tlsModule(): typeof import("node:tls") {
  *
  * @throws if a certificate cannot be read
  */
-export function subjectsOf({ cert, pfx, passphrase }: TlsOptions): readonly string[] {
+export function subjectsOf({ cert, pfx, passphrase, ciphers }: TlsOptions): readonly string[] {
   const subjects = [cert || []].flat().map((pem) => new X509Certificate(pem).subject);
   for (const archive of [pfx || []].flat()) {
     // Node.js reads PKCS #12 only for a socket. This one never connects.
-    const secureContext = tlsModule().createSecureContext({ pfx: [archive], passphrase });
+    const secureContext = tlsModule().createSecureContext({ pfx: [archive], passphrase, ciphers });
     const socket = new (tlsModule().TLSSocket)(new Socket(), { secureContext });
     subjects.push((socket.getX509Certificate() as X509Certificate).subject);
     socket.destroy();
   }
-  return subjects;
+  // Despite its type, an empty subject is undefined.
+  return subjects.map((subject) => subject ?? "");
 }
 
 /** Each chunk is consumed before the next read, so all sockets can share one buffer. */
