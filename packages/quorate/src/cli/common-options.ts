@@ -92,6 +92,7 @@ export function addConnectionOptions(command: Command, parseDuration: (text: str
         "QUORATE_AUTH_FILE",
       ),
     )
+    .addOption(file("--default-acl <acl>", "ACL of new znodes; must include the services", "QUORATE_DEFAULT_ACL"))
     .option("--kerberos", "use Kerberos; implied by any --kerberos-* option or QUORATE_KERBEROS=1")
     .addOption(file("--kerberos-principal <name>", "the client's principal", "QUORATE_KERBEROS_PRINCIPAL"))
     .addOption(

@@ -15,6 +15,7 @@ export interface ConnectionOptions extends CommonOptions, TlsFileOptions, Kerber
   readonly sessionMargin?: number;
   readonly connectTimeout?: number;
   readonly authFile?: string;
+  readonly defaultAcl?: string;
 }
 
 export const defaultSessionTimeoutMs = 10_000;
@@ -38,6 +39,7 @@ export async function connectOptionsOf(options: ConnectionOptions): Promise<Conn
     ...(options.connectTimeout === undefined ? {} : { connectTimeoutMs: options.connectTimeout }),
     ...(tls === undefined ? {} : { tls }),
     ...(auth.length === 0 ? {} : { auth }),
+    ...(options.defaultAcl ? { acl: (await import("./acl-text.ts")).parseAcl(options.defaultAcl) } : {}),
   };
 }
 
