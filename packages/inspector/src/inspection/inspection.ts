@@ -6,8 +6,10 @@ import {
   checkOptions,
   defineCallOptions,
   isWithin,
+  messageOf,
   type OptionNames,
   onAbort,
+  renewedTls,
   signalOptionNames,
   validatePath,
 } from "@quorate/core/internal";
@@ -30,10 +32,14 @@ export interface InspectionOptions extends CallOptions, ThresholdOptions {
   /** Whether the page may write to ZooKeeper. Default false. */
   readonly allowChanges?: boolean | undefined;
   /**
-   * TLS options for the connections that query the servers' roles. Pass the same as to the client. Default: plain text.
+   * TLS options for the connections that query the servers' roles. Pass the same as to the client. A function is
+   * called for each connection; if it throws or returns invalid options, the last valid ones are used. Default: plain
+   * text.
    */
-  readonly tls?: TlsOptions | undefined;
+  readonly tls?: TlsOptions | (() => TlsOptions) | undefined;
 }
+
+type ResolvedOptions = Omit<InspectionOptions, "tls"> & { readonly tls: TlsOptions | undefined };
 
 const inspectionOptions: OptionNames<InspectionOptions> = defineCallOptions({
   path: true,
@@ -69,7 +75,7 @@ const changeOptions: OptionNames<ChangeOptions> = defineCallOptions({ author: tr
 export class Inspection implements AsyncDisposable {
   readonly path: string;
   readonly #client: Client;
-  readonly #options: InspectionOptions;
+  readonly #options: ResolvedOptions;
   readonly #stop = new AbortController();
   readonly #feed: UpdateFeed;
   readonly #model: TreeModel;
@@ -77,7 +83,7 @@ export class Inspection implements AsyncDisposable {
   #polling: { readonly stop: AbortController; readonly ended: Promise<void> } | undefined;
   #servers: readonly ServerItem[] = [];
 
-  private constructor(client: Client, options: InspectionOptions, thresholds: Thresholds) {
+  private constructor(client: Client, options: ResolvedOptions, thresholds: Thresholds) {
     const { path = "/", signal } = options;
     this.path = path;
     this.#client = client;
@@ -105,8 +111,14 @@ export class Inspection implements AsyncDisposable {
     checkOptions(options, inspectionOptions, context);
     validatePath(path, context.op);
     const thresholds = thresholdsOf(options, context);
+    let { tls } = options;
+    try {
+      if (typeof tls === "function") tls = renewedTls(tls, client.logger);
+    } catch (cause) {
+      throw new InvalidArgumentError(`invalid tls options: ${messageOf(cause)}`, { ...context, cause });
+    }
     await client.whenConnected({ signal, timeoutMs });
-    return new Inspection(client, options, thresholds);
+    return new Inspection(client, { ...options, tls }, thresholds);
   }
 
   /**
