@@ -53,6 +53,8 @@ export function exportTree(): Command {
       const relative = root === "/" ? path.slice(1) : path.slice(root.length + 1);
       return { path: relative, ...jsonData(data), ...acl };
     });
+    if (nodes.some(({ acl }) => acl?.some((entry) => /^digest:[^:]*:x:/.test(entry))))
+      out.warn("the server hid password hashes, so an import would lock their users out; export with admin permission");
     const text = toJson({ format: exportFormat, root, nodes } satisfies ExportedTree, 2);
     if (options.output === undefined) out.line(text);
     else {

@@ -1,4 +1,5 @@
 import { type Client, QuorateError } from "@quorate/core";
+import { catchNoAuth } from "@quorate/core/internal";
 import { safeLine } from "../../cli/safe-text.ts";
 import { formatDuration, wallClockMs } from "../../cli/time.ts";
 import { maxSkewMs } from "./check-clocks.ts";
@@ -17,7 +18,8 @@ export async function checkSession(
   return [
     sessionTimeout(client, requestedTimeoutMs),
     await identity(client, signal),
-    await latency("reads", slowReadMs, () => client.exists("/", { signal })),
+    // A denied read takes a round trip too.
+    await latency("reads", slowReadMs, () => catchNoAuth(client.exists("/", { signal }))),
     ...(await checkWrites(client, signal)),
   ];
 }

@@ -1,5 +1,5 @@
 import type { Client } from "@quorate/core";
-import { hex, isContenderPath, nextSequence, sequenceLimits } from "@quorate/core/internal";
+import { catchNoAuth, hex, isContenderPath, nextSequence, sequenceLimits } from "@quorate/core/internal";
 import { safeLine } from "../../cli/safe-text.ts";
 import { kindOf } from "../../cli/stat.ts";
 import { readSubtree, type SubtreeNode } from "../../cli/subtree.ts";
@@ -20,8 +20,10 @@ const reaperAdvice = "raise the servers' znode.container.maxPerMinute (default 1
 /** Finds orphaned contenders, and znodes that are close to server or client limits. */
 export async function checkTree(client: Client, options: TreeCheckOptions): Promise<Finding[]> {
   const { root, maxNodes, signal } = options;
-  if ((await client.exists(root, { signal })) === undefined)
-    return [problem("tree", `${safeLine(root)} does not exist`, "correct --path")];
+  const stat = await catchNoAuth(client.exists(root, { signal }));
+  if (stat === undefined) return [problem("tree", `${safeLine(root)} does not exist`, "correct --path")];
+  if (stat === "unreadable")
+    return [problem("tree", `no read permission for ${safeLine(root)}`, "check the identity, or set --path")];
   let forbidden = 0;
   const onForbidden = (): void => void forbidden++;
   const nodes = await readSubtree(client, root, { maxNodes, onForbidden, signal });
