@@ -43,14 +43,21 @@ export async function connectOptionsOf(options: ConnectionOptions): Promise<Conn
   };
 }
 
-/** Opens a connection. The caller must close the client. */
+/** Opens a connection. The caller must close the client, and sets `mayAddAuth` if credentials can follow later. */
 export async function openClient(
   { out, signal }: ConnectContext,
   options: ConnectionOptions,
-  extra: ConnectOptions = {},
+  { mayAddAuth = false, ...extra }: ConnectOptions & { readonly mayAddAuth?: boolean } = {},
 ): Promise<Client> {
-  const { connect } = await import("@quorate/core");
-  const connecting = connect(options.connect, { ...(await connectOptionsOf(options)), ...extra, signal });
+  const { connect, parseConnectString } = await import("@quorate/core");
+  const given = await connectOptionsOf(options);
+  const hasCredentials = mayAddAuth || (given.auth ?? given.tls) !== undefined;
+  // Cron mails a job's output, and a script may parse stderr.
+  if (hasCredentials && given.acl === undefined && !options.quiet && !options.json) {
+    const { warnOfOpenZnodes } = await import("./open-znodes.ts");
+    Object.assign(given, warnOfOpenZnodes(out, parseConnectString(options.connect).chroot));
+  }
+  const connecting = connect(options.connect, { ...given, ...extra, signal });
   const client = await out.progress(`connecting to ${options.connect}`, connecting);
   const { chrootOf, chrootWarning } = await import("@quorate/core/internal");
   const margin = marginWarning("--session-margin", client.session.negotiatedTimeoutMs, options.sessionMargin);
@@ -85,11 +92,14 @@ export async function withClient<T>(
   void reportOutages(out, client, options.connect, finished.signal);
   try {
     const result = await callback(client);
+    // A status, such as that of a child, is kept.
+    if (!out.hasApplied && result === undefined) await throwIfRejected(client);
     // A watching command returns without an error when the session is lost, so check for that here.
     if (shell !== undefined && !out.hasApplied) client.session.signal.throwIfAborted();
     return result;
   } catch (error) {
     const { code, path } = error as { readonly code?: unknown; readonly path?: unknown };
+    if (code === "CLOSED" || (error as CommandError).status === ExitStatus.unreachable) await throwIfRejected(client);
     // The shell closes its client when the session is lost. Report the loss, which is the real cause.
     if (shell !== undefined && code === "CLOSED") client.session.signal.throwIfAborted();
     // "/" can only be missing if it is a chroot.
@@ -100,6 +110,12 @@ export async function withClient<T>(
     if (shell === undefined) await out.progress("closing the session", client.close());
     finished.abort();
   }
+}
+
+/** A rejected credential closes the client, which ends its loops without an error. */
+async function throwIfRejected(client: Client): Promise<void> {
+  const error = client.state === "closed" ? await client.closed : undefined;
+  if (error !== undefined) throw error;
 }
 
 /** Reports outages. Otherwise a long-running command would look the same whether it is idle or disconnected. */

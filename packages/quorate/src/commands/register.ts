@@ -1,6 +1,6 @@
 import querystring from "node:querystring";
 import type { Client } from "@quorate/core";
-import { pause, untilAborted } from "@quorate/core/internal";
+import { pause, settledSignal, untilAborted } from "@quorate/core/internal";
 import type { Registration } from "@quorate/registry";
 import type { Command } from "commander";
 import { asNotRun, runChild } from "../cli/child.ts";
@@ -69,7 +69,7 @@ export function register(): Command {
         const registration = await out.progress(`registering ${name}`, registering);
         void reportStates(out, registration);
         if (argv.length === 0) {
-          await untilAborted(signal);
+          await untilAborted(signal, settledSignal(client.closed));
           return undefined;
         }
         const never = new AbortController().signal;

@@ -3,9 +3,9 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { EmbeddedServer } from "@quorate/testing";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { type Certificates, makeCertificates } from "../../../../test/support/certificates.ts";
-import { call } from "../support/call.ts";
+import { Call, call } from "../support/call.ts";
 
 let server: EmbeddedServer;
 let trusted: Certificates;
@@ -88,4 +88,31 @@ test.each([
 ])("--tls-ca recognizes %s and explains how to convert it", async (_what, bytes, says) => {
   const rejected = { status: 2, stderr: expect.stringMatching(new RegExp(`no certificate in PEM.*${says}`)) };
   expect(await call(["ls", "--tls-ca", await file(bytes)], server)).toMatchObject(rejected);
+});
+
+test("ui polls the servers with renewed TLS files", async () => {
+  const { ca, client, server: own } = await makeCertificates();
+  const tls = { ...own, ca, requestCert: true, rejectUnauthorized: true };
+  await using renewed = await EmbeddedServer.start({ tls });
+  const args = await flags((pem) => pem);
+  const connectString = `${server.connectString},${renewed.connectString}`;
+  const serving = new Call(["ui", "--no-open", ...args], { connectString });
+  onTestFinished(async () => {
+    serving.interrupt();
+    await serving.result;
+  });
+  await serving.says(/^http:.*$/m);
+  for (const [flag, pem] of Object.entries({ "--tls-ca": ca, "--tls-cert": client.cert, "--tls-key": client.key }))
+    await writeFile(args[args.indexOf(flag) + 1] ?? "", pem);
+
+  const address = serving.stdout.trim();
+  const [cookie = ""] = (await fetch(address)).headers.get("set-cookie")?.split(";") ?? [];
+  const { body } = await fetch(new URL("/updates", address), { headers: { cookie } });
+  const healthy = new RegExp(`"path":"${renewed.connectString}"[^}]*"health":"ok"`);
+  let updates = "";
+  for await (const text of body?.pipeThrough(new TextDecoderStream()) ?? []) {
+    updates += text;
+    if (healthy.test(updates)) break;
+  }
+  expect(updates).toMatch(healthy);
 });

@@ -105,7 +105,7 @@ export function workOnItems(): Command {
       // A timeout with a cause is an outage, which says nothing about the queue.
       if (!(error instanceof TimeoutError) || error.cause !== undefined) throw error;
     });
-    return signal.aborted ? undefined : hasFailed ? ExitStatus.no : ExitStatus.ok;
+    return signal.aborted || client.state === "closed" ? undefined : hasFailed ? ExitStatus.no : ExitStatus.ok;
   });
 }
 

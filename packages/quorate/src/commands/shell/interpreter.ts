@@ -68,7 +68,7 @@ export class Interpreter {
    */
   async connected(by: ConnectContext): Promise<Client> {
     if (this.#client?.session.signal.aborted === false) return this.#client;
-    const client = await openClient(by, this.#options);
+    const client = await openClient(by, this.#options, { mayAddAuth: true });
     const { signal } = client.session;
     signal.addEventListener("abort", () => {
       if (codeOf(signal.reason) === "CLOSED") return;

@@ -1,10 +1,10 @@
 import { spawn } from "node:child_process";
-import { untilAborted } from "@quorate/core/internal";
+import { settledSignal, untilAborted } from "@quorate/core/internal";
 import type { Command } from "commander";
 import { serverCommand, setConnectedAction } from "../../cli/command.ts";
 import { CommandError, codeOf, ExitStatus } from "../../cli/exit-status.ts";
 import { parsePort } from "../../cli/option-values.ts";
-import { tlsOptionsOf } from "../../cli/tls-files.ts";
+import { renewableTlsOf } from "../../cli/tls-files.ts";
 import { addThresholdOptions, type ThresholdFlags, thresholdsIn } from "../check/threshold-options.ts";
 
 interface Options extends ThresholdFlags {
@@ -37,7 +37,7 @@ export function ui(): Command {
   );
   return setConnectedAction<[], Options>(command, async ({ out, client, signal }, _args, options) => {
     const { port, open, allowChanges, path } = options;
-    const tls = await tlsOptionsOf(options);
+    const tls = await renewableTlsOf(options);
     const { createInspector } = await import("@quorate/inspector");
     const { PrivateServer } = await import("./server.ts");
     await using inspector = await createInspector(client, {
@@ -55,7 +55,7 @@ export function ui(): Command {
     out.event({ address }, address);
     if (open) openBrowser(page.singleUseAddress);
     out.note("press Ctrl-C to stop");
-    await out.withoutProgress(untilAborted(signal));
+    await out.withoutProgress(untilAborted(signal, settledSignal(client.closed)));
   });
 }
 
