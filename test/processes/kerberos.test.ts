@@ -39,7 +39,13 @@ describe.skipIf(!hasKerberos())("Kerberos, with a real KDC and three servers tha
   const logger: Logger = { debug() {}, info: record, warn: record, error: record };
 
   beforeAll(async () => {
-    realm = await KerberosRealm.start({ ann: "", bob: "", brief: "-maxlife 6sec", "other/localhost": "" });
+    realm = await KerberosRealm.start({
+      ann: "",
+      bob: "",
+      brief: "-maxlife 6sec",
+      "other/localhost": "",
+      "zookeeper/elsewhere": "",
+    });
     ensemble = await startEnsemble({ ...realm.ensembleOptions, config: { maxSessionTimeout: 60_000 } });
   });
 
@@ -125,6 +131,27 @@ describe.skipIf(!hasKerberos())("Kerberos, with a real KDC and three servers tha
     await client.whenConnected();
     expect(await client.whoAmI()).toContainEqual({ authScheme: "sasl", user: "ann@QUORATE.TEST" });
     expect(client.session.id).toBe(id);
+  });
+
+  test("a session resumes on another server if one rejects its ticket, and closes if all do", async () => {
+    await useEnvironment({ keytab: "ann" });
+    let rejecting = "";
+    // A server rejects a ticket for a principal that is not in its keytab.
+    await using client = await open({
+      host: ({ port }) => (rejecting.includes(`:${port}`) ? "elsewhere" : "localhost"),
+    });
+    const { id } = client.session;
+    rejecting = ensemble.member(1).connectString;
+    while (!logged.join().includes("rejected the Kerberos credentials")) {
+      cutConnections();
+      expect(await client.whoAmI()).toContainEqual({ authScheme: "sasl", user: "ann@QUORATE.TEST" });
+    }
+    expect(client.session.id).toBe(id);
+
+    rejecting = ensemble.connectString;
+    cutConnections();
+    expect(await client.closed).toMatchObject({ code: "AUTH_FAILED" });
+    await logEntry(/the client has closed permanently/);
   });
 
   test("a client that cannot authenticate again loses its lock, and another client acquires it", async () => {

@@ -48,6 +48,7 @@ export async function connect(servers: string | readonly string[], options: Conn
       opened.client = client;
       void client.closed.then(releaseRealTime);
       if (options.waitForSession !== false) await client.whenConnected({ signal });
+      void client.closed.then((error) => error && client.logger.error("the client has closed permanently", { error }));
       return client;
     });
   } catch (error) {

@@ -2,7 +2,8 @@
  * A SASL mechanism, such as `kerberos()` of `@quorate/kerberos`. Pass it to `connect()` as
  * `auth: { scheme: "sasl", mechanism }`. The client runs it on every connection, within `attemptTimeoutMs`.
  *
- * An `AuthFailedError` from the mechanism closes the client. After any other error, the client tries the next server.
+ * An `AuthFailedError` from the mechanism closes the client, although a session that resumes first tries a rejected
+ * login on the other servers. After any other error, the client tries the next server.
  */
 export interface SaslMechanism {
   /** The name in logs and error messages. */

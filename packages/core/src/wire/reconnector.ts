@@ -27,6 +27,9 @@ export interface ReconnectTarget {
   readonly remainingMs: number;
 }
 
+/** How long a rejected login is retried while a server is unreachable. Each retry keeps the session and its locks alive. */
+const loginRetryMs = 5_000;
+
 /**
  * Connects a session to a server, initially and after each disconnect. Executes the steps of a {@link ReconnectPlan}
  * with concurrent attempts. The first attempt to complete its handshake wins, and the others are dismissed.
@@ -50,6 +53,10 @@ export class Reconnector {
   #requesting: Attempt | undefined;
   /** The number of servers that did not respond within their turn. */
   #unresponsive = 0;
+  /** The addresses that have rejected the SASL login during this reconnect, and when each first did. */
+  readonly #rejectedLogins = new Map<string, number>();
+  /** Whether this reconnect began with a session. */
+  #isResuming = false;
   /** The lowest latency of a server that has opened or resumed the session. No shorter turn can succeed. */
   #bestLatencyMs: number | undefined;
   /** The moments of this reconnect's burst, once it has started. */
@@ -94,6 +101,8 @@ export class Reconnector {
     this.#unresponsive = 0;
     this.#burst = undefined;
     const { session, remainingMs } = this.#target();
+    this.#rejectedLogins.clear();
+    this.#isResuming = session.resumable;
     const timeoutMs = session.negotiatedTimeoutMs || this.#context.options.sessionTimeoutMs;
     const now = timers.performance.now();
     this.#plan.begin(now, paceOf(remainingMs, this.#cached.total), timeoutMs);
@@ -265,10 +274,24 @@ export class Reconnector {
 
   #sessionFailed(attempt: Attempt, failure: SessionFailure): void {
     const { server, address, isCached, stage } = attempt;
+    const isLoginRejected = stage === "authenticating" && failure.kind === "auth-failed" && failure.cause.op === "sasl";
+    if (isLoginRejected && this.#mayRetryLogin(attempt)) return this.#failed(attempt, failure.cause);
     const isDoubtful = failure.kind === "expired" && isCached && stage === "requested";
     if (!isDoubtful || this.#cached.confirmsExpiry(server, address as string))
       return this.#events.sessionFailed(failure);
     this.#failed(attempt, new Error(`the server at the cached address ${address} does not know the session`));
+  }
+
+  /**
+   * Each server has its own JAAS file, keytab and clock, so another one may accept a rejected login. A new session gets
+   * no retry: the other servers report a local session as expired, so a wrong password would never fail `connect()`.
+   */
+  #mayRetryLogin({ address, server }: Attempt): boolean {
+    const now = timers.performance.now();
+    const key = `${address}:${server.port}`;
+    const since = this.#rejectedLogins.get(key) ?? now;
+    this.#rejectedLogins.set(key, since);
+    return this.#isResuming && this.#rejectedLogins.size < this.#cached.total && now - since < loginRetryMs;
   }
 
   #resolved(attempt: Attempt, addresses: readonly string[]): string | undefined {

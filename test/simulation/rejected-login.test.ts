@@ -1,0 +1,88 @@
+import { type Client, connect, type SaslMechanism } from "@quorate/core";
+import { simulate, type World } from "@quorate/testing/simulation";
+import { expect, test } from "vitest";
+
+interface Scene {
+  readonly world: World;
+  readonly open: () => Promise<Client>;
+  /** The hosts that reject the login. */
+  readonly rejecting: Set<string>;
+  readonly hosts: readonly string[];
+  readonly rejections: readonly string[];
+  readonly errors: readonly string[];
+}
+
+function play(scenario: (scene: Scene) => Promise<void>): Promise<unknown> {
+  return simulate({ runs: 10 }, async (world) => {
+    const ensemble = world.ensemble({ saslUsers: { service: "pw" } });
+    const rejecting = new Set<string>();
+    const rejections: string[] = [];
+    const errors: string[] = [];
+    const mechanism: SaslMechanism = {
+      name: "TEST",
+      start: async ({ server: { host } }) => ({
+        identity: "service",
+        async run(exchange) {
+          if (!rejecting.has(host)) return;
+          rejections.push(host);
+          await exchange(new Uint8Array());
+          await exchange(Buffer.from("wrong"));
+        },
+      }),
+    };
+    const error = (message: string, details?: { error?: unknown }): void =>
+      void errors.push(`${message}: ${String(details?.error)}`);
+    const logger = { debug() {}, info() {}, warn() {}, error };
+    const open = (): Promise<Client> =>
+      connect(ensemble.connectString, { auth: { scheme: "sasl", mechanism }, logger, sessionTimeoutMs: 30_000 });
+    const hosts = ensemble.connectString.split(",").map((server) => server.replace(/:.*/, ""));
+    await scenario({ world, open, rejecting, hosts, rejections, errors });
+  });
+}
+
+/** Drops the client's connection, wherever it is. */
+function reconnect(client: Client, hosts: readonly string[]): void {
+  client.setServers("unlisted");
+  client.setServers(hosts);
+}
+
+test("a session resumes on the only server that accepts its login", () =>
+  play(async ({ world, open, rejecting, hosts, rejections }) => {
+    await using client = await open();
+    const { session } = client;
+    for (const host of hosts.slice(1)) rejecting.add(host);
+    while (rejections.length < 10) {
+      reconnect(client, hosts);
+      await world.run("3s");
+      expect(session.connected).toBe(true);
+    }
+  }));
+
+test("a client closes and logs the cause when each server has rejected its login once", () =>
+  play(async ({ open, rejecting, hosts, rejections, errors }) => {
+    const client = await open();
+    for (const host of hosts) rejecting.add(host);
+    reconnect(client, hosts);
+    expect(await client.closed).toMatchObject({ code: "AUTH_FAILED" });
+    expect(rejections.toSorted()).toEqual(hosts);
+    expect(errors).toEqual([expect.stringMatching(/closed permanently: .*rejected the TEST credentials/)]);
+  }));
+
+test("a client whose login is rejected stops waiting for an unreachable server within 10 s", () =>
+  play(async ({ world, open, rejecting, hosts }) => {
+    const client = await open();
+    for (const host of hosts) rejecting.add(host);
+    reconnect(client, [...hosts, "unlisted"]);
+    await world.run("4s");
+    expect(client.state).toBe("suspended");
+    await world.run("6s");
+    expect(client.state).toBe("closed");
+  }));
+
+test("connect() rejects after the first rejected login, and logs no error", () =>
+  play(async ({ open, rejecting, hosts, rejections, errors }) => {
+    for (const host of hosts) rejecting.add(host);
+    await expect(open()).rejects.toMatchObject({ cause: { code: "AUTH_FAILED" } });
+    expect(rejections).toHaveLength(1);
+    expect(errors).toEqual([]);
+  }));
