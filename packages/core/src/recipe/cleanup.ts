@@ -1,17 +1,20 @@
+import { ErrorCode } from "@quorate/protocol";
+import { TimerQueue } from "../async/timer-queue.ts";
 import type { Client } from "../client/client.ts";
 import type { Logger } from "../diagnostics/logger.ts";
 import { AbortedError, SessionExpiredError } from "../errors/client-errors.ts";
-import { NoNodeError } from "../errors/server-errors.ts";
+import { errorFromServer, NoAuthError, NoNodeError } from "../errors/server-errors.ts";
 import { beforeLateWrite, type InternalCallOptions } from "../operations/request-executor.ts";
 import { peekState } from "../session/peek.ts";
 import { batched, coreOf, type Session } from "../session/session.ts";
+import { sessionLocal } from "../session/session-local.ts";
 import { retryInSession } from "./retry.ts";
 
 /**
  * Deletes an ephemeral znode of this session. It retries transient errors with backoff until the znode is gone or the
  * session has ended. The name must be unique to this session, so that a retry cannot delete another client's znode.
  *
- * @throws a permanent error such as NoAuthError, after logging it
+ * @throws a permanent error such as NoAuthError, after logging it. A denied delete is then retried in the background.
  */
 export function deleteOwnNode(session: Session, path: string): Promise<void> {
   return deleteEphemeral(session, path, coreOf(session).logger, `failed to delete ${path}`);
@@ -22,8 +25,34 @@ export function deleteEphemeral(session: Session, path: string, logger: Logger, 
   return retryInSession(session, () => batched(session).delete(path)).catch((error: unknown) => {
     if (error instanceof NoNodeError || error instanceof SessionExpiredError || session.signal.aborted) return;
     logFailedCleanup(logger, message, error);
+    const { seenZxid } = coreOf(session);
+    retryIfDenied(session, error, () => retryInSession(session, () => deleteUnlessReplaced(session, path, seenZxid)));
     throw error;
   });
+}
+
+/** An operator may have deleted the znode since `zxid`, and its path may belong to the next holder. */
+async function deleteUnlessReplaced(session: Session, path: string, zxid: bigint | undefined): Promise<void> {
+  const assertSame = async (): Promise<void> => {
+    const [, stat] = await Promise.all([session.sync(path), session.exists(path)]);
+    const isSame = stat?.ephemeralOwner === session.id && stat.czxid <= (zxid ?? stat.czxid);
+    if (!isSame) throw errorFromServer(ErrorCode.NO_NODE, { path });
+  };
+  await assertSame();
+  await session.delete(path, checkedBeforeLateWrite(assertSame));
+}
+
+const deniedDeletesOf = sessionLocal(({ signal }) => new TimerQueue(signal, { delayMs: 30_000 }));
+
+/**
+ * If `error` is a NoAuthError, calls `remove` every 30 s until it is no longer denied or the session ends. Otherwise the
+ * znode would block its recipe after the ACL is corrected, which no watch reports. The timer keeps no process alive.
+ *
+ * @param remove must not delete a newer znode with the same path
+ */
+export function retryIfDenied(session: Session, error: unknown, remove: () => Promise<unknown>): void {
+  if (!(error instanceof NoAuthError)) return;
+  deniedDeletesOf(session).add(() => void remove().catch((next: unknown) => retryIfDenied(session, next, remove)));
 }
 
 /**

@@ -1,6 +1,7 @@
 import {
   type Client,
   type Lease,
+  NoAuthError,
   NodeExistsError,
   NoNodeError,
   type Session,
@@ -102,10 +103,11 @@ class HoldMarker {
       // If the session has ended, the holder's znode ends with it. Either an earlier try of this transaction deleted the
       // marker, or the lock was lost and the marker must stay to record that.
       if (this.#session.signal.aborted || error instanceof SessionExpiredError) return;
-      if (!(error instanceof NoNodeError)) throw error;
-      // The marker or the holder's znode is missing. Delete the znode in both cases: a failed transaction does not make
+      if (!(error instanceof NoNodeError || error instanceof NoAuthError)) throw error;
+      // A znode is missing, or the delete was denied. Delete the holder's in each case: a failed transaction does not make
       // the session record it as deleted, and the session needs that record if a restore brings the znode back.
       await deleteOwnNode(this.#session, path);
+      if (error instanceof NoAuthError) throw error;
     }
   }
 

@@ -17,6 +17,7 @@ import {
   joinPath,
   logFailedCleanup,
   type NodeLeaseOptions,
+  retryIfDenied,
   statAt,
 } from "@quorate/core/internal";
 import { ignoreNoNode, isConflict, isPermanentError, retryInSession } from "@quorate/core/recipe";
@@ -210,6 +211,7 @@ export class EphemeralClaim implements Claim {
       if (isHeld || this.#marker.isUnusable) await this.#deleteIfOwn();
     } catch (error) {
       if (isPermanentError(error)) logFailedCleanup(this.#logger, `failed to delete ${this.#path}`, error);
+      retryIfDenied(this.#read.session, error, () => this.#deleteIfOwn());
       throw error;
     } finally {
       this.#end();

@@ -14,6 +14,7 @@ import { coreOf, type Session } from "../../session/session.ts";
 import { elapsedSince, now } from "../../time/clock.ts";
 import { clampDelay, nextImmediate, timers } from "../../time/timers.ts";
 import { withoutQuery } from "../../znode/path.ts";
+import { retryIfDenied } from "../cleanup.ts";
 import { retryAcrossSessions, retryInSession, transientRetryDelayMs } from "../retry.ts";
 import { createNode } from "./create-node.ts";
 import { type DataAdapter, StoredForm } from "./data-adapter.ts";
@@ -475,13 +476,14 @@ export class NodeKeeper {
     if (session === undefined || !this.#mayExist) return;
     const client = this.client;
     const { isEphemeral } = this.#ownership;
+    const remove = (): Promise<unknown> =>
+      isEphemeral ? this.#remove(session) : retryAcrossSessions(client, undefined, (next) => this.#remove(next));
     try {
-      await (isEphemeral
-        ? this.#remove(session)
-        : retryAcrossSessions(client, undefined, (next) => this.#remove(next)));
+      await remove();
     } catch (error) {
       if (isEphemeral && (session.signal.aborted || error instanceof SessionExpiredError)) return;
       client.logger.error(`failed to delete ${withoutQuery(this.#creation.path)}`, { error });
+      retryIfDenied(client.session, error, remove);
     }
   }
 
@@ -493,7 +495,8 @@ export class NodeKeeper {
     const isFailedDelete = this.#gate?.isHealthy === false && this.#mayExist;
     if (isFailedDelete)
       logger.error(`failed to delete ${withoutQuery(path)} after a failed health check; retrying`, { error });
-    else logger.warn(`failed to maintain ${withoutQuery(path)}; retrying`, { error });
+    else if (peekState(this.client) !== "closed")
+      logger.warn(`failed to maintain ${withoutQuery(path)}; retrying`, { error });
     if (this.#node === undefined) this.#setState({ kind: "absent", reason: "refused", error });
     const ended = this.#session?.signal;
     await pause(isFailedDelete ? failedDeleteRetryMs : transientRetryDelayMs, this.#stop.signal, ended);

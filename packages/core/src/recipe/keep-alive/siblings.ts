@@ -34,7 +34,8 @@ export class Siblings {
   }
 
   get #others(): Sibling[] {
-    return [...this.#all].filter((sibling) => sibling !== this.#self);
+    // After leave(), newer keepers may be in another set.
+    return [...(this.#paths.get(this.#path) ?? [])].filter((sibling) => sibling !== this.#self);
   }
 
   get isAnyClosing(): boolean {
