@@ -15,7 +15,7 @@ interface Scene {
   readonly deny: (action: () => unknown, duration?: "1s" | "100s") => Promise<void>;
 }
 
-function play(denied: number, scenario: (scene: Scene) => Promise<void>): Promise<unknown> {
+function play(denied: number, scenario: (scene: Scene) => Promise<void>): Promise<void> {
   return simulate({ runs: 1 }, async (world) => {
     const { connectString } = world.ensemble();
     const aclWith = (perms: number) => [digestAcl("operator", "pw", Permission.all), digestAcl("service", "pw", perms)];
@@ -114,6 +114,8 @@ describe.each([
 
 test("a semaphore's waiter takes a permit whose release it was not allowed to see", () =>
   play(Permission.read, async ({ world, service, operator, deny }) => {
+    // The servers would delete an empty container, and that event would wake the waiter.
+    await operator.create("/permits/leases", null, { parents: true });
     const held = await new Semaphore(operator, "/permits", { limit: 1 }).acquire();
     const waiting = new Semaphore(service, "/permits", { limit: 1 }).run(() => "ran", { timeoutMs: 600_000 });
     await world.run("2s");
