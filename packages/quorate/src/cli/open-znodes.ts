@@ -33,7 +33,7 @@ export function warnOfOpenZnodes(out: Pick<Output, "warn">, chroot: string): Con
     };
     session.request = (operation) => {
       const response = request(operation);
-      const sent: Parameters<typeof request>[0] = operation;
+      const sent = operation as Parameters<typeof request>[0];
       const writes = sent.op === "multi" ? sent.operations : [sent];
       for (const write of writes) {
         if (!("acl" in write) || write.acl !== defaultAcl) continue;
