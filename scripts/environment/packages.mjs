@@ -18,7 +18,8 @@ const docker = [
 /** Part of docker.io in some releases, and a separate package in others. @type {readonly Need[]} */
 const dockerClient = [["docker", "docker-cli"]];
 /**
- * The shells for the completion tests, `script` for a pseudo-terminal, and docker-compose for one example.
+ * The shells for the completion tests, `script` for a pseudo-terminal, docker-compose for one example, and jq and
+ * openssl for the manual's scripts.
  *
  * @type {readonly Need[]}
  */
@@ -27,6 +28,8 @@ const testTools = [
   ["fish", "fish"],
   ["script", "bsdutils"],
   ["docker-compose", "docker-compose"],
+  ["jq", "jq"],
+  ["openssl", "openssl"],
 ];
 /** The packages from which the local image is built. @type {readonly Need[]} */
 const imageParts = [
@@ -87,7 +90,7 @@ export async function installJava() {
 }
 
 export async function installTestTools() {
-  await install(testTools, "docker-compose or a shell for the completion tests is missing");
+  await install(testTools, "docker-compose, jq, openssl or a shell for the completion tests is missing");
 }
 
 export async function installBrowser() {

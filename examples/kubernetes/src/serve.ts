@@ -54,11 +54,13 @@ const config = await ConfigWatcher.open(client, "/config/orders", {
 phase = "ready"; // callers can find the instance before register() resolves
 await new ServiceRegistry(client).register({ name: "orders", port });
 
-closeWithGrace({ delay: 29_000, skip: ["uncaughtException", "unhandledRejection"] }, async () => {
+async function stop(): Promise<void> {
   phase = "stopping";
   await client.shutdown({ httpServers: [server] });
   log("stopped");
-});
+}
+closeWithGrace({ delay: 29_000, skip: ["uncaughtException", "unhandledRejection"] }, stop);
+void client.closed.then((error) => error && stop().then(() => process.exit(1))); // a rejected login
 
 async function logStates(): Promise<void> {
   for await (const state of client.states()) log("state", state);
@@ -71,4 +73,6 @@ await Promise.all([
     await term.ended;
     log("term-ended");
   }),
-]);
+]).catch((error: unknown) => {
+  if (client.state !== "closed") throw error; // otherwise let stop() finish
+});

@@ -207,6 +207,10 @@ export const notRun: readonly (readonly [line: RegExp, reason: string])[] = [
     /^(result=\$\(npx quorate config |\[ -z "\$result" \] \|\| printf %s "\$result"|exit "\$code")/,
     "one script: config-rollout.test.ts runs it",
   ],
+  [
+    /\b(OPS_PASSWORD|ORDERS_ID|open\.txt)\b|^quorate export \/orders --acl |^jq -r '\.root/,
+    "scripts that share variables: security.test.ts runs them",
+  ],
   [/^git rev-list /, "needs the full history, which a shallow clone or a source archive lacks"],
   [/^npx quorate dev$/, "listens on a fixed port: the command's tests run it on a free one"],
   [/^(npx )?quorate ensemble (up|down)$/, "three servers in containers: test/command/ensemble.test.ts runs it"],
