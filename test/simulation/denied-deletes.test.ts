@@ -122,3 +122,20 @@ test("a semaphore's waiter takes a permit whose release it was not allowed to se
     await deny(() => held.release());
     expect(await Promise.race([waiting, world.run("1m")])).toBe("ran");
   }));
+
+test("the retried delete spares a member that the same client adopts at that moment", async () => {
+  for (let offsetMs = -20; offsetMs <= 4; offsetMs++) {
+    await play(Permission.delete, async ({ world, service, operator, deny }) => {
+      const group = new Group(service, "/group");
+      const first = await group.join("a");
+      let retryAt = 0;
+      await deny(() => first.close().then(() => (retryAt = performance.now() + 30_000)));
+      await world.run(retryAt + offsetMs / 2 - performance.now());
+      const member = await group.join("a");
+      const { state } = member;
+      await world.run("1m");
+      expect(member.state).toBe(state);
+      expect(await operator.children("/group")).toEqual(["a"]);
+    });
+  }
+});

@@ -58,6 +58,21 @@ test("a session resumes on the only server that accepts its login", () =>
     }
   }));
 
+test("a session resumes after a rejected login and an outage of all servers", () =>
+  play(async ({ world, open, rejecting, hosts, rejections }) => {
+    await using client = await open();
+    const { session } = client;
+    const [wrong = ""] = hosts;
+    rejecting.add(wrong);
+    reconnect(client, [wrong, "unlisted"]);
+    while (rejections.length < 2) await world.run(10);
+    client.setServers("unlisted");
+    await world.run("6s");
+    client.setServers(hosts);
+    await world.run("3s");
+    expect(session.connected).toBe(true);
+  }));
+
 test("a client closes and logs the cause when each server has rejected its login once", () =>
   play(async ({ open, rejecting, hosts, rejections, errors }) => {
     const client = await open();
@@ -73,9 +88,9 @@ test("a client whose login is rejected stops waiting for an unreachable server w
     const client = await open();
     for (const host of hosts) rejecting.add(host);
     reconnect(client, [...hosts, "unlisted"]);
-    await world.run("4s");
+    await world.run("1s");
     expect(client.state).toBe("suspended");
-    await world.run("6s");
+    await world.run("9s");
     expect(client.state).toBe("closed");
   }));
 

@@ -27,8 +27,8 @@ export interface ReconnectTarget {
   readonly remainingMs: number;
 }
 
-/** How long a rejected login is retried while a server is unreachable. Each retry keeps the session and its locks alive. */
-const loginRetryMs = 5_000;
+/** How often one server may reject a login while another is unreachable. Each retry keeps the session's locks held. */
+const maxRejectedLogins = 8;
 
 /**
  * Connects a session to a server, initially and after each disconnect. Executes the steps of a {@link ReconnectPlan}
@@ -53,7 +53,7 @@ export class Reconnector {
   #requesting: Attempt | undefined;
   /** The number of servers that did not respond within their turn. */
   #unresponsive = 0;
-  /** The addresses that have rejected the SASL login during this reconnect, and when each first did. */
+  /** How often each address has rejected the SASL login during this reconnect. */
   readonly #rejectedLogins = new Map<string, number>();
   /** Whether this reconnect began with a session. */
   #isResuming = false;
@@ -287,11 +287,10 @@ export class Reconnector {
    * no retry: the other servers report a local session as expired, so a wrong password would never fail `connect()`.
    */
   #mayRetryLogin({ address, server }: Attempt): boolean {
-    const now = timers.performance.now();
     const key = `${address}:${server.port}`;
-    const since = this.#rejectedLogins.get(key) ?? now;
-    this.#rejectedLogins.set(key, since);
-    return this.#isResuming && this.#rejectedLogins.size < this.#cached.total && now - since < loginRetryMs;
+    const count = (this.#rejectedLogins.get(key) ?? 0) + 1;
+    this.#rejectedLogins.set(key, count);
+    return this.#isResuming && this.#rejectedLogins.size < this.#cached.total && count < maxRejectedLogins;
   }
 
   #resolved(attempt: Attempt, addresses: readonly string[]): string | undefined {

@@ -119,6 +119,7 @@ export class NodeKeeper {
     if (!this.#ownership.hasUniqueName) {
       this.#siblings = new Siblings(client, creation.path, {
         isClosing: () => this.#stop.signal.aborted,
+        isCreating: () => this.#node === undefined && this.#gate?.isHealthy !== false,
         hasNode: () => !this.#stop.signal.aborted && this.#node !== undefined,
         wake: () => this.#wakeup.notify(),
         rewrite: () => this.#touch(),
@@ -483,7 +484,12 @@ export class NodeKeeper {
     } catch (error) {
       if (isEphemeral && (session.signal.aborted || error instanceof SessionExpiredError)) return;
       client.logger.error(`failed to delete ${withoutQuery(this.#creation.path)}`, { error });
-      retryIfDenied(client.session, error, remove);
+      retryIfDenied(client.session, error, async () => {
+        // A newer keeper may adopt the znode. It either finishes that before a retry, or waits for the retry.
+        if (this.#siblings?.isAnyCreating) throw error;
+        this.#siblings?.join();
+        await remove().finally(() => this.#siblings?.leave());
+      });
     }
   }
 

@@ -5,6 +5,8 @@ import { sharedState } from "../../runtime/realm.ts";
 export interface Sibling {
   /** Whether it is closed, and its cleanup has not finished. */
   isClosing(): boolean;
+  /** Whether it is about to create or adopt a znode. */
+  isCreating(): boolean;
   /** Whether it is open and has a znode. */
   hasNode(): boolean;
   /** Called when another sibling has finished its cleanup. */
@@ -22,24 +24,34 @@ const keepers = sharedState("keepers", () => new WeakMap<Client, Map<string, Set
 export class Siblings {
   readonly #paths: Map<string, Set<Sibling>>;
   readonly #path: string;
-  readonly #all: Set<Sibling>;
   readonly #self: Sibling;
 
   constructor(client: Client, path: string, self: Sibling) {
     this.#paths = keepers.get(client) ?? new Map();
     this.#path = path;
-    this.#all = this.#paths.get(path) ?? new Set();
     this.#self = self;
-    keepers.set(client, this.#paths.set(path, this.#all.add(self)));
+    keepers.set(client, this.#paths);
+    this.join();
+  }
+
+  join(): void {
+    this.#paths.set(this.#path, this.#all.add(this.#self));
+  }
+
+  get #all(): Set<Sibling> {
+    return this.#paths.get(this.#path) ?? new Set();
   }
 
   get #others(): Sibling[] {
-    // After leave(), newer keepers may be in another set.
-    return [...(this.#paths.get(this.#path) ?? [])].filter((sibling) => sibling !== this.#self);
+    return [...this.#all].filter((sibling) => sibling !== this.#self);
   }
 
   get isAnyClosing(): boolean {
     return this.#others.some((sibling) => sibling.isClosing());
+  }
+
+  get isAnyCreating(): boolean {
+    return this.#others.some((sibling) => sibling.isCreating());
   }
 
   /** Leaves an ephemeral znode to the newest open sibling that shares it. Returns false if there is none. */
