@@ -1,5 +1,5 @@
 import { type Acl, type ConnectOptions, type Driver, openAcl, Permission, wireDriver } from "@quorate/core";
-import { catchNoAuth, parentPath } from "@quorate/core/internal";
+import { catchNoAuth, historyName, parentPath } from "@quorate/core/internal";
 import type { Output } from "./output.ts";
 import { safeLine } from "./safe-text.ts";
 
@@ -7,7 +7,8 @@ import { safeLine } from "./safe-text.ts";
 const maxParents = 100;
 /** A private copy, which distinguishes the default from an open ACL that the user or an export asked for. */
 const defaultAcl = [...openAcl];
-const remedy = "set --default-acl to an ACL that includes the services, or to open";
+const remedy =
+  "protect the open znodes with quorate acl --set, and start quorate with a --default-acl that includes the services, or with --default-acl open";
 
 const isOpen = ({ id, perms }: Acl): boolean => id.scheme === "world" && (perms | Permission.admin) === Permission.all;
 
@@ -36,7 +37,10 @@ export function warnOfOpenZnodes(out: Pick<Output, "warn">, chroot: string): Con
       const sent = operation as Parameters<typeof request>[0];
       const writes = sent.op === "multi" ? sent.operations : [sent];
       for (const write of writes) {
-        if (!("acl" in write) || write.acl !== defaultAcl) continue;
+        if (!("acl" in write) || write.op === "setAcl") continue;
+        // A history copies the ACL of its configuration, which an earlier command may have left open.
+        const isOpenHistory = write.path.includes(`/${historyName}/`) && write.acl.some(isOpen);
+        if (write.acl !== defaultAcl && !isOpenHistory) continue;
         // A znode that its own transaction deletes is never visible.
         if (writes.some((other) => other.op === "delete" && other.path === write.path)) continue;
         response.then(() => checkParent(parentPath(write.path))).catch(() => {});

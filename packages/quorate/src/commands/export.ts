@@ -35,6 +35,7 @@ export function exportTree(): Command {
     const { inBatches, readSubtree } = await import("../cli/subtree.ts");
     const { aclText } = await import("../cli/acl-text.ts");
     const { configOfReports, historyName, nodeName, parentPath } = await import("@quorate/core/internal");
+    const { ignoreNoNode } = await import("@quorate/core/recipe");
     // The history of a znode named `x@instances` has the same path as the reports on `x`, but its entries are numbers.
     const isSkipped = (path: string): boolean =>
       configOfReports(parentPath(path)) !== undefined && !/\/\d+$/.test(path);
@@ -48,11 +49,16 @@ export function exportTree(): Command {
         (depth === 0 || nodeName(path) !== historyName || parents.has(path) || stat.dataLength > 0) &&
         (kindOf(stat) === "persistent" || options.ephemeral === true),
     );
-    const nodes = await inBatches(kept, async ({ path, data }): Promise<ExportedNode> => {
-      const acl = options.acl === true ? { acl: (await client.getAcl(path, { signal })).acl.map(aclText) } : {};
+    const exported = await inBatches(kept, async ({ path, depth, data }): Promise<ExportedNode | undefined> => {
       const relative = root === "/" ? path.slice(1) : path.slice(root.length + 1);
-      return { path: relative, ...jsonData(data), ...acl };
+      const node = { path: relative, ...jsonData(data) };
+      if (options.acl !== true) return node;
+      // A descendant, such as a lock's contender, may have been deleted since it was read.
+      const reading = client.getAcl(path, { signal });
+      const stored = await (depth === 0 ? reading : ignoreNoNode(reading));
+      return stored && { ...node, acl: stored.acl.map(aclText) };
     });
+    const nodes = exported.filter((node) => node !== undefined);
     if (nodes.some(({ acl }) => acl?.some((entry) => /^digest:[^:]*:x:/.test(entry))))
       out.warn("the server hid password hashes, so an import would lock their users out; export with admin permission");
     const text = toJson({ format: exportFormat, root, nodes } satisfies ExportedTree, 2);

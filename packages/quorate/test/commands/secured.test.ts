@@ -1,7 +1,7 @@
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { type Client, connect, creatorAcl, openAcl, Permission } from "@quorate/core";
+import { Client, connect, creatorAcl, openAcl, Permission } from "@quorate/core";
 import { EmbeddedServer } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { commandGroups } from "../../src/cli/command-table.ts";
@@ -80,6 +80,27 @@ describe("below a protected znode", () => {
       expect(await aclOf("/app/a")).toEqual(openAcl);
     },
   );
+
+  test("config set warns if a new history copies an open ACL", async () => {
+    await ops.create("/app/.history", null, { acl: creatorAcl });
+    await ops.create("/app/c", "{}");
+    expect(await warningsOf("config set /app/c []")).toEqual([expect.stringContaining("quorate acl --set")]);
+  });
+
+  test("doctor measures writes although --default-acl omits its identity", async () => {
+    expect((await call(["doctor", "--default-acl", "read"], server)).stdout).toMatch(/writes.*median/);
+  });
+
+  test("export --acl omits a znode that is deleted before its ACL is read", async () => {
+    const getAcl = vi.spyOn(Client.prototype, "getAcl").mockImplementation(async (path) => {
+      await ops.delete("/app/inner").catch(() => {});
+      getAcl.mockRestore();
+      return ops.getAcl(path);
+    });
+    const { status, stdout } = await call(["export", "/app", "--acl"], server);
+    expect(status).toBe(0);
+    expect(JSON.parse(stdout)).toMatchObject({ nodes: [{ path: "" }] });
+  });
 
   test("the shell warns once of open znodes after addauth", async () => {
     vi.stubEnv("QUORATE_AUTH", undefined);

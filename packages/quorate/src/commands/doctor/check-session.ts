@@ -1,4 +1,4 @@
-import { type Client, QuorateError } from "@quorate/core";
+import { type Client, openAcl, QuorateError } from "@quorate/core";
 import { catchNoAuth } from "@quorate/core/internal";
 import { safeLine } from "../../cli/safe-text.ts";
 import { formatDuration, wallClockMs } from "../../cli/time.ts";
@@ -66,7 +66,8 @@ async function latency(what: string, slowMs: number, request: () => Promise<unkn
 async function checkWrites(client: Client, signal: AbortSignal): Promise<Finding[]> {
   try {
     const before = wallClockMs();
-    const { path, stat } = await client.create("/quorate-doctor-", null, { mode: "ephemeral-sequential", signal });
+    const probe = { mode: "ephemeral-sequential", acl: openAcl, signal } as const;
+    const { path, stat } = await client.create("/quorate-doctor-", null, probe);
     const after = wallClockMs();
     try {
       return [
