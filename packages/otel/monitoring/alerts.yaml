@@ -3,43 +3,81 @@ groups:
   - name: quorate
     rules:
       - alert: QuorateDisconnected
-        expr: sum by (job, instance) (quorate_client_count{quorate_client_state!="connected"}) > 0
+        expr: sum by (namespace, job, instance) (quorate_client_count{quorate_client_state!="connected"}) > 0
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} has been disconnected from ZooKeeper for one minute"
       - alert: QuorateLeasesLost
-        expr: sum by (job, quorate_lease_kind, quorate_lease_loss_reason) (increase(quorate_lease_losses_total[10m])) > 0
+        expr: sum by (namespace, job, quorate_lease_kind, quorate_lease_loss_reason) (increase(quorate_lease_losses_total[10m])) > 0
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.job }} lost a {{ $labels.quorate_lease_kind }} lease: {{ $labels.quorate_lease_loss_reason }}"
+      - alert: QuorateNoLeader
+        expr: max by (namespace, job, quorate_lease_path) (quorate_election_has_leader) == 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "Election {{ $labels.quorate_lease_path }} has no leader"
+      # In a deploy the leader changes often too, so a term counts only if it is at least the third of its process
+      # within an hour. `increase()` alone would add up the processes that have had the same `instance`.
+      - alert: QuorateLeaderRestarting
+        expr: |
+          max by (namespace, job, quorate_lease_path) (
+            increase(quorate_lease_acquisitions_total{quorate_lease_kind="leadership"}[5m]) > 0
+            and increase(quorate_lease_acquisitions_total{quorate_lease_kind="leadership"}[1h]) > 2.5
+            and quorate_lease_acquisitions_total{quorate_lease_kind="leadership"} > 2
+          )
+          and max by (namespace, job, quorate_lease_path) (last_over_time(quorate_election_has_leader[5m]))
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "The leaders of {{ $labels.quorate_lease_path }} keep starting new terms: their callback may be failing"
+      - alert: QuorateLockHeldTooLong
+        expr: max by (namespace, job, instance, quorate_lock_path) ({__name__=~"quorate_lock_hold_age(_seconds)?"}) > 300
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has held a lock at or below {{ $labels.quorate_lock_path }} for five minutes"
+      - alert: QuorateConfigOutdated
+        expr: count by (namespace, job, quorate_config_path) (quorate_config_outdated == 1)
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Configuration {{ $labels.quorate_config_path }} is invalid, deleted or unreadable; processes with an old value: {{ $value }}"
+      - alert: QuorateNotRegistered
+        expr: max by (namespace, job, instance, quorate_registration_name) (quorate_registration_absent) == 1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has not been registered as {{ $labels.quorate_registration_name }} for ten minutes"
       - alert: QuorateItemsFailed
-        expr: max by (job, quorate_queue_path) (quorate_queue_item_count{quorate_queue_item_state="failed"}) > 0
+        expr: max by (namespace, job, quorate_queue_path) (quorate_queue_item_count{quorate_queue_item_state="failed"}) > 0
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: "Queue {{ $labels.quorate_queue_path }} has dead-lettered items"
       - alert: QuorateScheduleFailing
-        expr: max by (job, quorate_schedule_path) (quorate_schedule_consecutive_failures) >= 2
+        expr: max by (namespace, job, quorate_schedule_path) (quorate_schedule_consecutive_failures) >= 2
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: "The last runs of schedule {{ $labels.quorate_schedule_path }} have failed"
       - alert: QuorateServiceNoInstances
-        expr: max by (job, quorate_service_name) (quorate_service_instance_count{quorate_service_instance_state="enabled"}) == 0
+        expr: max by (namespace, job, quorate_service_name) (quorate_service_instance_count{quorate_service_instance_state="enabled"}) == 0
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: "Service {{ $labels.quorate_service_name }} has no enabled instance"
       # The subqueries keep the last value after every exporting process is gone. They aggregate first, so that an old
-      # value of a process that has ended never outlasts a newer one.
+      # value of a process that has ended never outlasts a newer one. They apply only while no namespace exports the
+      # series, or each deleted namespace would raise an alert for days.
       - alert: QuorateScheduleOverdue
         # The due time is 0 while the schedule is paused.
         expr: |
           time() - (
             (
-              max by (job, quorate_schedule_path) ({__name__=~"quorate_schedule_due_time(_seconds)?"})
-              or last_over_time((max by (job, quorate_schedule_path) ({__name__=~"quorate_schedule_due_time(_seconds)?"}))[8d:1m])
+              max by (namespace, job, quorate_schedule_path) ({__name__=~"quorate_schedule_due_time(_seconds)?"})
+              or ignoring (namespace) last_over_time((max by (namespace, job, quorate_schedule_path) ({__name__=~"quorate_schedule_due_time(_seconds)?"}))[8d:1m])
             ) > 0
           ) > 300
         for: 1m
@@ -49,10 +87,10 @@ groups:
       - alert: QuorateQueueStalled
         expr: |
           (
-            max by (job, quorate_queue_path) (quorate_queue_item_waiting)
-            or last_over_time((max by (job, quorate_queue_path) (quorate_queue_item_waiting))[1d:1m])
+            max by (namespace, job, quorate_queue_path) (quorate_queue_item_waiting)
+            or ignoring (namespace) last_over_time((max by (namespace, job, quorate_queue_path) (quorate_queue_item_waiting))[1d:1m])
           ) > 0
-          unless max by (job, quorate_queue_path) (changes(quorate_queue_item_removed[5m])) > 0
+          unless max by (namespace, job, quorate_queue_path) (changes(quorate_queue_item_removed[5m])) > 0
         for: 5m
         labels: { severity: critical }
         annotations:

@@ -24,11 +24,12 @@ export class Counts {
     return known === undefined;
   }
 
-  /** Does nothing if the object is not counted. */
-  remove(item: object): void {
+  /** @returns the attributes under which the object was counted, if it was */
+  remove(item: object): Attributes | undefined {
     const kind = this.#kinds.get(this.#kindOf.get(item) ?? "");
     if (kind !== undefined) kind.count -= 1;
     this.#kindOf.delete(item);
+    return kind?.attributes;
   }
 
   readonly report = (result: ObservableResult): void => {

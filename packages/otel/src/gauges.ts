@@ -45,7 +45,7 @@ export interface Observed {
 }
 
 /** One unresponsive read must not delay the export of all other metrics for long. */
-const readOptions = { timeoutMs: 2_000 };
+export const readOptions = { timeoutMs: 2_000 };
 
 /** @returns the functions that stop the observation */
 export function observeRecipes(meter: Meter, { queues, schedules, services }: Observed): (() => void)[] {
@@ -135,7 +135,7 @@ function observeServices(meter: Meter, services: Observed["services"]): () => vo
 }
 
 /** Omits each recipe that cannot be read, so that it neither exports an old value nor hides the others. */
-async function readAll<Recipe extends { readonly path: string }, Value>(
+export async function readAll<Recipe extends { readonly path: string }, Value>(
   recipes: Set<Recipe>,
   read: (recipe: Recipe) => Promise<Value>,
 ): Promise<[Recipe, Value][]> {

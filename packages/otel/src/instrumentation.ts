@@ -1,8 +1,15 @@
 import { type Meter, type MeterProvider, metrics, type Tracer, type TracerProvider, trace } from "@opentelemetry/api";
 import type { LeasedResource } from "@quorate/core";
 import { scopeName } from "./attributes.ts";
-import type { Observed, ObservedQueue, ObservedSchedule, ObservedService } from "./gauges.ts";
+import {
+  type Observed,
+  type ObservedQueue,
+  type ObservedSchedule,
+  type ObservedService,
+  readOptions,
+} from "./gauges.ts";
 import { recordMetrics } from "./metrics.ts";
+import { follow, type ObservedConfig, type ObservedElection, type ObservedRegistration, type Probe } from "./probes.ts";
 import { recordSpans } from "./spans.ts";
 import { scopeVersion } from "./version.ts";
 
@@ -48,6 +55,7 @@ export class QuorateInstrumentation {
   readonly instrumentationName: string = scopeName;
   readonly instrumentationVersion: string = scopeVersion;
   readonly #observed: Observed = { queues: new Set(), schedules: new Set(), services: new Set() };
+  readonly #probes = new Set<Probe>();
   #config: QuorateInstrumentationConfig = {};
   #tracer: Tracer | undefined;
   #meter: Meter | undefined;
@@ -62,7 +70,12 @@ export class QuorateInstrumentation {
   enable(): void {
     if (this.#stop !== undefined) return;
     const { metricPath = () => undefined, requireParentSpan = false } = this.#config;
-    const measured = { observed: this.#observed, pathOf: metricPath };
+    const pathOf = (leased: LeasedResource): string | undefined =>
+      leased.kind === "leadership" &&
+      [...this.#probes].some(({ kind, path }) => kind === leased.kind && path === leased.path)
+        ? leased.path
+        : metricPath(leased);
+    const measured = { observed: this.#observed, probes: this.#probes, pathOf };
     const stopMetrics = recordMetrics(this.#meter ?? metrics.getMeter(scopeName, scopeVersion), measured);
     const stopSpans = recordSpans(this.#tracer ?? trace.getTracer(scopeName, scopeVersion), { requireParentSpan });
     this.#stop = () => {
@@ -126,6 +139,70 @@ export class QuorateInstrumentation {
   observeService(service: ObservedService): () => void {
     this.#observed.services.add(service);
     return () => void this.#observed.services.delete(service);
+  }
+
+  /**
+   * Exports whether an election has a leader, until its client is closed, and adds its path to the metrics of this
+   * process's terms. Call it before `run()`, for an election that must always have a leader. Each export calls
+   * `leader()`.
+   *
+   * @returns a function that stops the export
+   */
+  observeElection(latch: ObservedElection): () => void {
+    return this.#probe("leadership", latch.path, async () => (await latch.leader(readOptions)) !== undefined);
+  }
+
+  /**
+   * Exports for how long this process has held a lock or a permit at or below a path, as one series. Pass a lock, or
+   * `{ path }` with the parent of many locks. It sends no requests.
+   *
+   * @returns a function that stops the export
+   */
+  observeLocks({ path }: { readonly path: string }): () => void {
+    const prefix = path.endsWith("/") ? path : `${path}/`;
+    return this.#probe("locks", path, (holds) => {
+      for (const hold of holds) if (`${hold.path}/`.startsWith(prefix)) return (performance.now() - hold.since) / 1_000;
+      return 0;
+    });
+  }
+
+  /**
+   * Exports whether a configuration keeps an old value because the stored one is invalid, missing or unreadable,
+   * until it is closed. It sends no requests.
+   *
+   * @returns a function that stops the export
+   */
+  observeConfig(config: ObservedConfig): () => void {
+    const read = (): boolean => config.invalid !== undefined || (config.missing && config.version.source !== "default");
+    // A tree leaves out a znode that it has never read, and is then not stale.
+    const probe = (path: string, isOld: () => boolean): (() => void) =>
+      this.#probe("config", path, () => isOld() || (config.unreadable.length > 0 && config.stale));
+    // A tree emits no event if its last valid value returns.
+    if ("paths" in config) return follow(config.watch(), [probe(config.paths.join(), read)]);
+    // An export must not read a watcher's `invalid` or `version`: that decides which write `set({ version })` expects.
+    let isOutdated = read();
+    const types = ["change", "invalid", "missing"] as const;
+    const stops = types.map((type) => config.on(type, () => (isOutdated = type !== "change")));
+    return follow(config.watch(), [...stops, probe(config.path, () => isOutdated)]);
+  }
+
+  /**
+   * Exports whether a registration or an ephemeral node is absent, as after a failed health check, until it is closed.
+   * It sends no requests.
+   *
+   * @returns a function that stops the export
+   */
+  observeRegistration(registration: ObservedRegistration): () => void {
+    let isAbsent = false;
+    const stop = this.#probe("registration", registration.path ?? registration.name, () => isAbsent);
+    // Reading `state` would make a passed deadline final.
+    return follow(registration.states(), [stop], ({ kind }) => (isAbsent = kind === "absent"));
+  }
+
+  #probe(kind: Probe["kind"], path: string, read: Probe["read"]): () => void {
+    const probe = { kind, path, read };
+    this.#probes.add(probe);
+    return () => void this.#probes.delete(probe);
   }
 
   /** Resets the counts of clients and leases. */

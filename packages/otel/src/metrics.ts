@@ -5,9 +5,11 @@ import { listen, subscribeToActions } from "./channels.ts";
 import { Counts } from "./counts.ts";
 import { type Observed, observeRecipes } from "./gauges.ts";
 import { observe } from "./observe.ts";
+import { observeProbes, type Probe } from "./probes.ts";
 
 export interface Measured {
   readonly observed: Observed;
+  readonly probes: Set<Probe>;
   /** The value of a resource's path attribute, or undefined to omit it. */
   readonly pathOf: (resource: LeasedResource) => string | undefined;
 }
@@ -24,7 +26,7 @@ const waitBoundaries = [0.005, 0.01, 0.05, 0.1, 0.5, 1, 5, 10, 30, 60, 300, 1_80
  *
  * @returns a function that stops the recording
  */
-export function recordMetrics(meter: Meter, { observed, pathOf }: Measured): () => void {
+export function recordMetrics(meter: Meter, { observed, probes, pathOf }: Measured): () => void {
   const open = new Set<Client>();
   const stops = [
     recordOperations(meter),
@@ -32,6 +34,7 @@ export function recordMetrics(meter: Meter, { observed, pathOf }: Measured): () 
     recordWaits(meter, pathOf),
     recordLeases(meter, pathOf, open),
     ...observeRecipes(meter, observed),
+    ...observeProbes(meter, probes),
   ];
   return () => {
     for (const stop of stops) stop();
@@ -70,6 +73,11 @@ function recordClients(meter: Meter, open: Set<Client>): () => void {
     unit: "{transition}",
   });
   const clients = new Counts();
+  // A process whose last client was forced to close counts one closed client, until another one connects.
+  const rejected = {};
+  const countIfRejected = (error: Error | undefined): void => {
+    if (error !== undefined && open.size === 0) clients.put(rejected, { "quorate.client.state": "closed" });
+  };
   // Start at zero, because Prometheus sees no increase in a series that begins with the first failure.
   for (const state of ["suspended", "lost"]) transitions.add(0, { "quorate.client.state": state });
   const stopListening = listen("quorate:state", ({ client, state }) => {
@@ -79,6 +87,8 @@ function recordClients(meter: Meter, open: Set<Client>): () => void {
     else clients.put(client, attributes);
     if (state === "closed") open.delete(client as Client);
     else if (state === "connected") open.add(client as Client);
+    if (state === "closed") void (client as Client).closed.then(countIfRejected);
+    else if (state === "connected") clients.remove(rejected);
   });
   const stopObserving = observe(count, whenCurrent(open, clients));
   return () => {
@@ -121,6 +131,8 @@ function recordLeases(meter: Meter, pathOf: Measured["pathOf"], open: ReadonlySe
     for (const reason of lossReasons) lose(0, attributes, reason);
   };
   startAtZero({ "quorate.lease.kind": "leadership" });
+  // A process's first lock can be taken and lost between two scrapes.
+  for (const reason of lossReasons) lose(0, { "quorate.lease.kind": "lock" }, reason);
   const started = new Set<string>();
   // The series of other kinds, and those with a path, are known only when a contender starts to wait.
   const stopContenders = listen("quorate:contender", (resource) => {
@@ -131,13 +143,12 @@ function recordLeases(meter: Meter, pathOf: Measured["pathOf"], open: ReadonlySe
   });
   const leases = new Counts();
   const stopListening = listen("quorate:lease", (message) => {
-    const attributes = leaseAttributes(message, pathOf);
+    // A loss belongs to the series that started at zero, even if its election has been observed since.
+    const attributes = leases.remove(message.lease) ?? leaseAttributes(message, pathOf);
     if (message.state === "acquired") {
       acquisitions.add(1, attributes);
       if (leases.put(message.lease, attributes)) startAtZero(attributes);
-      return;
     }
-    leases.remove(message.lease);
     if (message.state === "lost") lose(1, attributes, message.reason);
   });
   const stopObserving = observe(count, whenCurrent(open, leases));

@@ -1,5 +1,6 @@
 import { readFileSync } from "node:fs";
 import { PrometheusSerializer } from "@opentelemetry/exporter-prometheus";
+import { ConfigWatcher } from "@quorate/config";
 import { connect } from "@quorate/core";
 import { LeaderLatch } from "@quorate/leader";
 import { Mutex } from "@quorate/lock";
@@ -42,8 +43,13 @@ beforeAll(async () => {
   await using exported = new Exported();
   await using client = await connect(server.connectString);
   await new Mutex(client, "/locks/a").run(() => {});
-  await new LeaderLatch(client, "/leaders/a").run(() => {});
+  const latch = new LeaderLatch(client, "/leaders/a");
+  exported.instrumentation.observeElection(latch);
+  await latch.run(() => {});
+  exported.instrumentation.observeLocks({ path: "/locks" });
+  exported.instrumentation.observeConfig(await ConfigWatcher.open(client, "/config/a", { default: {} }));
   const registry = new ServiceRegistry(client);
+  exported.instrumentation.observeRegistration(await registry.register({ name: "orders", address: "10.0.0.1" }));
   exported.instrumentation.observeService(await registry.discover("orders"));
   exported.instrumentation.observeQueue(new Queue(client, "/queues/a"));
   exported.instrumentation.observeSchedule(new Schedule(client, "/schedules/a", { every: "1h" }));
@@ -61,15 +67,15 @@ test.for([...panels, ...alerts])("$name: $query matches exported series", ({ que
   for (const matchers of selectors) {
     const selected = samples.filter((sample) => isSelected(sample, matchers));
     expect(selected).not.toEqual([]);
-    // Prometheus adds the first two itself.
-    const labels = new Set(["job", "instance", ...selected.flatMap((sample) => [...sample.labels.keys()])]);
+    // Prometheus adds the first three itself.
+    const labels = new Set(["namespace", "job", "instance", ...selected.flatMap((each) => [...each.labels.keys()])]);
     expect(groupedBy.filter((label) => !labels.has(label))).toEqual([]);
   }
 });
 
-test("the dashboard shows every metric, and there are seven alerts", () => {
+test("the dashboard shows every metric, and there are twelve alerts", () => {
   const names = [...text.matchAll(/^# TYPE (?!target_info)(\w+)/gm)].map(([, name = ""]) => name);
-  expect(names).toHaveLength(13);
+  expect(names).toHaveLength(17);
   expect(names.filter((name) => !read("dashboard.json").includes(name))).toEqual([]);
-  expect(alerts).toHaveLength(7);
+  expect(alerts).toHaveLength(12);
 });

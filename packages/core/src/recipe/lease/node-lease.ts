@@ -292,8 +292,9 @@ export class NodeLease implements Lease {
   }
 
   #markReleased(): void {
+    const isConfirmed = this.#phase === "writing";
     this.#enter("released");
-    this.#end();
+    this.#end(isConfirmed);
     this.#watch?.abandon();
   }
 
@@ -321,21 +322,29 @@ export class NodeLease implements Lease {
     return error;
   }
 
-  #end(): void {
+  /** @param isConfirmed whether a write of `endBy()` has proved that the lease was held to its end */
+  #end(isConfirmed = false): void {
     const isFirstEnd = this.#endedAt === Number.POSITIVE_INFINITY;
-    if (isFirstEnd && leaseChannel.hasSubscribers) this.#publish(this.#loss.error === undefined ? "released" : "lost");
+    if (isFirstEnd && leaseChannel.hasSubscribers) this.#publishEnd(isConfirmed);
     this.#endedAt = Math.min(this.#endedAt, timers.performance.now());
     forgetHold(this);
     this.#stopListening();
     this.#stopWaiting?.();
   }
 
-  #publish(state: LeaseTrace["state"]): void {
+  /** After a freeze, the release can come before the timer that records the loss. */
+  #publishEnd(isConfirmed: boolean): void {
+    const { nowMs, validUntil } = coreOf(this.#session);
+    const reason = this.#loss.error?.reason ?? (!isConfirmed && nowMs >= validUntil ? "deadline-passed" : undefined);
+    this.#publish(reason === undefined ? "released" : "lost", reason);
+  }
+
+  #publish(state: LeaseTrace["state"], reason?: LeaseLostReason): void {
     if (this.#resource === undefined) return;
     const { kind, path } = this.#resource;
     const message: LeaseTrace = {
       state,
-      reason: this.#loss.error?.reason,
+      reason,
       kind,
       path,
       fencingToken: this.fencingToken,

@@ -66,7 +66,7 @@ const noCandidates: Condition = {
   code: "election-no-candidates",
   summary: "no leader",
   message: "no leader: the election has no candidates",
-  advice: "Start a process that joins the election.",
+  advice: "Start a process that joins the election. If one is running, check its log for a failing callback.",
   fingerprint: "",
 };
 
