@@ -133,8 +133,8 @@ const projects: readonly Project[] = [
       // Needs pino, winston, Fastify and NestJS.
       "test/docs/loggers.test.ts",
       "test/docs/error-copies.test.ts",
-      // Needs promtool.
-      "packages/otel/test/alerts.test.ts",
+      // Need promtool.
+      "packages/otel/test/{alerts,alerts-simulated}.test.ts",
       // Need openssl and git.
       "packages/quorate/test/cli/text.test.ts",
       "test/docs/documents.test.ts",

@@ -1,4 +1,6 @@
 # Prometheus alerting rules. The durations and thresholds are a starting point: adapt them to your service.
+# Each rule keeps the target label `namespace`, so that a healthy staging does not hide an outage of production with the
+# same `job`. If another label separates your environments, replace `namespace` with that label.
 groups:
   - name: quorate
     rules:

@@ -1,6 +1,4 @@
-import { execFile } from "node:child_process";
-import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { PrometheusSerializer } from "@opentelemetry/exporter-prometheus";
 import { connect } from "@quorate/core";
@@ -8,11 +6,8 @@ import { Schedule } from "@quorate/schedule";
 import { Queue } from "@quorate/sync";
 import { EmbeddedServer } from "@quorate/testing";
 import { beforeAll, describe, expect, test } from "vitest";
-import { findPromtool } from "../../../scripts/environment/promtool.mjs";
 import { Exported } from "./support/exported.ts";
-
-const promtool = findPromtool();
-const monitoring = join(import.meta.dirname, "../monitoring");
+import { monitoring, promtool, testRules } from "./support/promtool.ts";
 
 /** The lines of a real Prometheus export. */
 let lines: string[];
@@ -31,32 +26,18 @@ beforeAll(async () => {
 });
 
 /**
- * The pattern of an exported series, its values in promtool's notation with one sample per minute, and its instance.
+ * The pattern of an exported series, its values in promtool's notation with one sample per minute, and its target.
  */
-type Input = readonly [series: string, values: string, instance?: string];
+type Input = readonly [series: string, values: string, instance?: string, namespace?: string];
 
 /** Runs `promtool test rules`, and resolves with its report if the test fails. */
-async function evaluate(inputs: readonly Input[], expectations: object, interval = "1m"): Promise<string | undefined> {
-  const series = inputs.map(([pattern, values, instance = "a"]) => {
+function evaluate(inputs: readonly Input[], expectations: object, interval = "1m"): Promise<string | undefined> {
+  const series = inputs.map(([pattern, values, instance = "a", namespace]) => {
     const line = lines.find((each) => new RegExp(`^${pattern}`).test(each)) ?? "";
-    return { series: line.replace(/\} \S+$/, `,job="app",instance="${instance}"}`), values };
+    const target = `job="app",instance="${instance}"${namespace ? `,namespace="${namespace}"` : ""}`;
+    return { series: line.replace(/\} \S+$/, `,${target}}`), values };
   });
-  const directory = await mkdtemp(join(tmpdir(), "quorate-alerts-"));
-  const file = join(directory, "test.json");
-  const tests = [{ interval: "1m", input_series: series, ...expectations }];
-  try {
-    await writeFile(
-      file,
-      JSON.stringify({ rule_files: [join(monitoring, "alerts.yaml")], evaluation_interval: interval, tests }),
-    );
-    return await new Promise((resolve) =>
-      execFile(promtool as string, ["test", "rules", file], (error, stdout) =>
-        resolve(error ? `${error.message}${stdout}` : undefined),
-      ),
-    );
-  } finally {
-    await rm(directory, { recursive: true });
-  }
+  return testRules({ interval: "1m", input_series: series, ...expectations }, interval);
 }
 
 /** Whether the alert fires, by minute. */
@@ -221,6 +202,31 @@ describe.skipIf(promtool === undefined)("with promtool", () => {
     const summary = "Service orders has no enabled instance";
     const tests = alertTests("QuorateServiceNoInstances", { quorate_service_name: "orders" }, summary, firing);
     expect(await evaluate(inputs, tests)).toBeUndefined();
+  });
+
+  const production = (series: string, values: string): Input => [series, values, "a", "production"];
+  const staging = (series: string, values: string): Input => [series, values, "b", "staging"];
+  const deadLettered = 'quorate_queue_item_count.*"failed"';
+  const firingAlerts = { expr: 'count by (alertname, namespace) (ALERTS{alertstate="firing"})', eval_time: "20m" };
+  test.for<[string, Input[]]>([
+    ["QuorateServiceNoInstances", [production(enabled, "0x20"), staging(enabled, "1x20")]],
+    ["QuorateScheduleOverdue", [production(due, "60x20"), staging(due, "60+60x20")]],
+    ["QuorateScheduleFailing", [production(failed, "2x20"), staging(failed, "0x20")]],
+    ["QuorateItemsFailed", [production(deadLettered, "1x20"), staging(deadLettered, "0x20")]],
+    [
+      "QuorateQueueStalled",
+      [production(waiting, "1x20"), production(removed, "0x20"), staging(waiting, "1x20"), staging(removed, "0+1x20")],
+    ],
+  ])("%s fires for production while staging is healthy and has the same job", async ([name, inputs]) => {
+    const alert = { labels: `{alertname="${name}",namespace="production"}`, value: 1 };
+    expect(await evaluate(inputs, { promql_expr_test: [{ ...firingAlerts, exp_samples: [alert] }] })).toBeUndefined();
+  });
+
+  test("no alert fires for the schedule and the queue of a removed namespace", async () => {
+    const healthy = [production(due, "60+60x20"), production(waiting, "1x20"), production(removed, "0+1x20")];
+    const gone = [staging(due, "60+60x2 stale"), staging(waiting, "1x2 stale"), staging(removed, "0+1x2 stale")];
+    const tests = { promql_expr_test: [{ ...firingAlerts, exp_samples: [] }] };
+    expect(await evaluate([...healthy, ...gone], tests)).toBeUndefined();
   });
 
   const failures = "db_client_operation_duration_count.*CLOSED";

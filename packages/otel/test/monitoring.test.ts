@@ -16,17 +16,22 @@ import { isSelected, parseQuery, type Sample, samplesIn } from "./support/sample
 const read = (file: string): string => readFileSync(new URL(`../monitoring/${file}`, import.meta.url), "utf8");
 
 interface Dashboard {
-  readonly panels: readonly { readonly title: string; readonly targets: readonly { readonly expr: string }[] }[];
+  readonly panels: readonly {
+    readonly title: string;
+    readonly description?: string;
+    readonly targets: readonly { readonly expr: string }[];
+  }[];
 }
 
 interface Rules {
   readonly groups: readonly { readonly rules: readonly { readonly alert: string; readonly expr: string }[] }[];
 }
 
-const panels = (JSON.parse(read("dashboard.json")) as Dashboard).panels.flatMap(({ title, targets }) =>
+const panels = (JSON.parse(read("dashboard.json")) as Dashboard).panels.flatMap(({ title, description, targets }) =>
   // Grafana fills these in.
   targets.map(({ expr }) => ({
     name: title,
+    description,
     query: expr.replaceAll("$job", ".*").replaceAll("$__rate_interval", "5m"),
   })),
 );
@@ -78,4 +83,10 @@ test("the dashboard shows every metric, and there are twelve alerts", () => {
   expect(names).toHaveLength(17);
   expect(names.filter((name) => !read("dashboard.json").includes(name))).toEqual([]);
   expect(alerts).toHaveLength(12);
+});
+
+test.for(alerts)("$name has a panel that names it and separates namespaces", ({ name }) => {
+  const own = panels.filter(({ description }) => description?.includes(name));
+  expect(own).not.toEqual([]);
+  for (const { query } of own) expect(parseQuery(query).groupedBy).toContain("namespace");
 });
