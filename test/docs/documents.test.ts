@@ -49,6 +49,17 @@ test("every error code has a heading in the error reference", () => {
   expect([...codes].filter((code) => !described.includes(code))).toEqual([]);
 });
 
+test("every shipped alert has a heading in the troubleshooting page, and no other alert has one", () => {
+  const shipped = readFileSync("packages/otel/monitoring/alerts.yaml", "utf8").match(/(?<=- alert: )\w+/g);
+  const described = readFileSync("docs/operating/troubleshooting.md", "utf8").match(/(?<=^### `)Quorate\w+/gm);
+  expect(shipped).toContain("QuorateNoLeader");
+  expect(new Set(described)).toEqual(new Set(shipped));
+});
+
+test("the samples of the metrics page create one instrumentation in total", () => {
+  expect(readFileSync("docs/operating/metrics.md", "utf8").match(/new QuorateInstrumentation\(/g)).toHaveLength(1);
+});
+
 // The project `docs` replaces this host with its own server, so running a sample does not show the mistake.
 test("no sample of a README connects to the placeholder host zk1", () => {
   const samples = documents()

@@ -303,6 +303,10 @@ export const expiries: Readonly<Record<string, Expiry>> = {
       );
     },
   },
+  "docs/operating/metrics.md#set-up": {
+    ready: (_, running) => running.waitForOutput("leading"),
+    continues: (_, running) => running.waitForOutput("leading\nleading"),
+  },
   "docs/operating/service.md#a-whole-service": serves("orders"),
   "docs/operating/service.md#a-worker-without-http": {
     ready: (_, running) => running.waitForOutput("debited"),
