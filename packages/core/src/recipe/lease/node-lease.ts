@@ -4,6 +4,7 @@ import { forgetHold } from "../../client/holds.ts";
 import type { Logger } from "../../diagnostics/logger.ts";
 import { type LeasedResource, type LeaseTrace, leaseChannel } from "../../diagnostics/tracing.ts";
 import { ClosedError, LeaseLostError, type LeaseLostReason, SessionExpiredError } from "../../errors/client-errors.ts";
+import { peek } from "../../session/peek.ts";
 import { coreOf, type Session } from "../../session/session.ts";
 import { sessionLocal } from "../../session/session-local.ts";
 import { timers } from "../../time/timers.ts";
@@ -334,8 +335,8 @@ export class NodeLease implements Lease {
 
   /** After a freeze, the release can come before the timer that records the loss. */
   #publishEnd(isConfirmed: boolean): void {
-    const { nowMs, validUntil } = coreOf(this.#session);
-    const reason = this.#loss.error?.reason ?? (!isConfirmed && nowMs >= validUntil ? "deadline-passed" : undefined);
+    const isLate = !isConfirmed && coreOf(this.#session).nowMs >= peek(() => this.validUntil);
+    const reason = this.#loss.error?.reason ?? (isLate ? "deadline-passed" : undefined);
     this.#publish(reason === undefined ? "released" : "lost", reason);
   }
 
