@@ -408,6 +408,13 @@ describe("checkTree()", () => {
     ]);
   });
 
+  test("names a failing callback in the advice for an election without candidates", async () => {
+    await lead(app, "/leaders/billing");
+    await app.close();
+    const { problems } = await checkTree(client, "/", { confirmMs: 0 });
+    expect(problems).toMatchObject([{ advice: expect.stringContaining("failing callback") }]);
+  });
+
   test("leaves no znode behind, and uses the local clock without write permission", async () => {
     moveServerClock(-14 * minute);
     await contend();
