@@ -1,15 +1,10 @@
 import { type Meter, type MeterProvider, metrics, type Tracer, type TracerProvider, trace } from "@opentelemetry/api";
 import type { LeasedResource } from "@quorate/core";
 import { scopeName } from "./attributes.ts";
-import {
-  type Observed,
-  type ObservedQueue,
-  type ObservedSchedule,
-  type ObservedService,
-  readOptions,
-} from "./gauges.ts";
+import type { Observed, ObservedQueue, ObservedSchedule, ObservedService } from "./gauges.ts";
 import { recordMetrics } from "./metrics.ts";
-import { follow, type ObservedConfig, type ObservedElection, type ObservedRegistration, type Probe } from "./probes.ts";
+import type { ObservedConfig, ObservedElection, ObservedRegistration, Probed } from "./probes.ts";
+import { addConfigProbe, addRegistrationProbe } from "./probes.ts";
 import { recordSpans } from "./spans.ts";
 import { scopeVersion } from "./version.ts";
 
@@ -20,7 +15,8 @@ export interface QuorateInstrumentationConfig {
   readonly enabled?: boolean;
   /**
    * Returns the value of the `quorate.lease.path` metric attribute. Each value creates its own time series, so keep the
-   * cardinality low: return undefined to omit a path. Default: metrics have only the kind of lock.
+   * cardinality low: return undefined to omit a path. Default: metrics have only the kind of lock. An election that was
+   * passed to `observeElection()` always has its path.
    */
   readonly metricPath?: (resource: LeasedResource) => string | undefined;
   /**
@@ -34,8 +30,8 @@ export interface QuorateInstrumentationConfig {
  * OpenTelemetry metrics and spans for all Quorate clients in this process. Pass it to `registerInstrumentations()` or
  * `NodeSDK`. Create it before the first `connect()`, because it does not count clients and leases that already exist.
  *
- * - The series of leadership terms starts at 0, so that `increase()` sees a process's first term, unless it begins
- *   before the first scrape. Other kinds, and series with a `metricPath`, start at 0 when a contender first waits.
+ * - The series of leadership terms and of lost locks start at 0, so that `increase()` sees a process's first event,
+ *   unless it precedes the first scrape. Other series, and those with a path, start at 0 when a contender first waits.
  * - A candidate that yields to one with a higher priority may count as an acquisition.
  * - A quorum sync counts as one `sync`. A call that keeps running, such as `queue.run()`, is the caller of its requests
  *   until it ends.
@@ -55,7 +51,7 @@ export class QuorateInstrumentation {
   readonly instrumentationName: string = scopeName;
   readonly instrumentationVersion: string = scopeVersion;
   readonly #observed: Observed = { queues: new Set(), schedules: new Set(), services: new Set() };
-  readonly #probes = new Set<Probe>();
+  readonly #probed: Probed = { elections: new Set(), locks: new Set(), configs: new Set(), registrations: new Set() };
   #config: QuorateInstrumentationConfig = {};
   #tracer: Tracer | undefined;
   #meter: Meter | undefined;
@@ -70,12 +66,7 @@ export class QuorateInstrumentation {
   enable(): void {
     if (this.#stop !== undefined) return;
     const { metricPath = () => undefined, requireParentSpan = false } = this.#config;
-    const pathOf = (leased: LeasedResource): string | undefined =>
-      leased.kind === "leadership" &&
-      [...this.#probes].some(({ kind, path }) => kind === leased.kind && path === leased.path)
-        ? leased.path
-        : metricPath(leased);
-    const measured = { observed: this.#observed, probes: this.#probes, pathOf };
+    const measured = { observed: this.#observed, probed: this.#probed, pathOf: metricPath };
     const stopMetrics = recordMetrics(this.#meter ?? metrics.getMeter(scopeName, scopeVersion), measured);
     const stopSpans = recordSpans(this.#tracer ?? trace.getTracer(scopeName, scopeVersion), { requireParentSpan });
     this.#stop = () => {
@@ -149,21 +140,20 @@ export class QuorateInstrumentation {
    * @returns a function that stops the export
    */
   observeElection(latch: ObservedElection): () => void {
-    return this.#probe("leadership", latch.path, async () => (await latch.leader(readOptions)) !== undefined);
+    this.#probed.elections.add(latch);
+    return () => void this.#probed.elections.delete(latch);
   }
 
   /**
    * Exports for how long this process has held a lock or a permit at or below a path, as one series. Pass a lock, or
-   * `{ path }` with the parent of many locks. It sends no requests.
+   * `{ path }` with the parent of many locks. With `handOffs`, the tasks that share a znode count as one hold. It
+   * sends no requests, and the series does not end when a client is closed.
    *
    * @returns a function that stops the export
    */
-  observeLocks({ path }: { readonly path: string }): () => void {
-    const prefix = path.endsWith("/") ? path : `${path}/`;
-    return this.#probe("locks", path, (holds) => {
-      for (const hold of holds) if (`${hold.path}/`.startsWith(prefix)) return (performance.now() - hold.since) / 1_000;
-      return 0;
-    });
+  observeLocks(locks: { readonly path: string }): () => void {
+    this.#probed.locks.add(locks);
+    return () => void this.#probed.locks.delete(locks);
   }
 
   /**
@@ -173,36 +163,18 @@ export class QuorateInstrumentation {
    * @returns a function that stops the export
    */
   observeConfig(config: ObservedConfig): () => void {
-    const read = (): boolean => config.invalid !== undefined || (config.missing && config.version.source !== "default");
-    // A tree leaves out a znode that it has never read, and is then not stale.
-    const probe = (path: string, isOld: () => boolean): (() => void) =>
-      this.#probe("config", path, () => isOld() || (config.unreadable.length > 0 && config.stale));
-    // A tree emits no event if its last valid value returns.
-    if ("paths" in config) return follow(config.watch(), [probe(config.paths.join(), read)]);
-    // An export must not read a watcher's `invalid` or `version`: that decides which write `set({ version })` expects.
-    let isOutdated = read();
-    const types = ["change", "invalid", "missing"] as const;
-    const stops = types.map((type) => config.on(type, () => (isOutdated = type !== "change")));
-    return follow(config.watch(), [...stops, probe(config.path, () => isOutdated)]);
+    return addConfigProbe(this.#probed.configs, config);
   }
 
   /**
    * Exports whether a registration or an ephemeral node is absent, as after a failed health check, until it is closed.
-   * It sends no requests.
+   * The label is the service's name, or the node's requested path, which includes a group member's id. It sends no
+   * requests. A `DubboRegistration` is not supported.
    *
    * @returns a function that stops the export
    */
   observeRegistration(registration: ObservedRegistration): () => void {
-    let isAbsent = false;
-    const stop = this.#probe("registration", registration.path ?? registration.name, () => isAbsent);
-    // Reading `state` would make a passed deadline final.
-    return follow(registration.states(), [stop], ({ kind }) => (isAbsent = kind === "absent"));
-  }
-
-  #probe(kind: Probe["kind"], path: string, read: Probe["read"]): () => void {
-    const probe = { kind, path, read };
-    this.#probes.add(probe);
-    return () => void this.#probes.delete(probe);
+    return addRegistrationProbe(this.#probed.registrations, registration);
   }
 
   /** Resets the counts of clients and leases. */

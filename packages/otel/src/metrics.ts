@@ -5,11 +5,11 @@ import { listen, subscribeToActions } from "./channels.ts";
 import { Counts } from "./counts.ts";
 import { type Observed, observeRecipes } from "./gauges.ts";
 import { observe } from "./observe.ts";
-import { observeProbes, type Probe } from "./probes.ts";
+import { lockKinds, observeHealth, type Probed } from "./probes.ts";
 
 export interface Measured {
   readonly observed: Observed;
-  readonly probes: Set<Probe>;
+  readonly probed: Probed;
   /** The value of a resource's path attribute, or undefined to omit it. */
   readonly pathOf: (resource: LeasedResource) => string | undefined;
 }
@@ -26,7 +26,9 @@ const waitBoundaries = [0.005, 0.01, 0.05, 0.1, 0.5, 1, 5, 10, 30, 60, 300, 1_80
  *
  * @returns a function that stops the recording
  */
-export function recordMetrics(meter: Meter, { observed, probes, pathOf }: Measured): () => void {
+export function recordMetrics(meter: Meter, { observed, probed, pathOf: configuredPathOf }: Measured): () => void {
+  const pathOf: Measured["pathOf"] = (resource) =>
+    isObservedElection(resource, probed) ? resource.path : configuredPathOf(resource);
   const open = new Set<Client>();
   const stops = [
     recordOperations(meter),
@@ -34,7 +36,7 @@ export function recordMetrics(meter: Meter, { observed, probes, pathOf }: Measur
     recordWaits(meter, pathOf),
     recordLeases(meter, pathOf, open),
     ...observeRecipes(meter, observed),
-    ...observeProbes(meter, probes),
+    ...observeHealth(meter, probed),
   ];
   return () => {
     for (const stop of stops) stop();
@@ -83,12 +85,15 @@ function recordClients(meter: Meter, open: Set<Client>): () => void {
   const stopListening = listen("quorate:state", ({ client, state }) => {
     const attributes = { "quorate.client.state": state };
     transitions.add(1, attributes);
-    if (state === "closed") clients.remove(client);
-    else clients.put(client, attributes);
-    if (state === "closed") open.delete(client as Client);
-    else if (state === "connected") open.add(client as Client);
-    if (state === "closed") void (client as Client).closed.then(countIfRejected);
-    else if (state === "connected") clients.remove(rejected);
+    if (state === "closed") {
+      clients.remove(client);
+      open.delete(client as Client);
+      void (client as Client).closed.then(countIfRejected);
+    } else clients.put(client, attributes);
+    if (state === "connected") {
+      clients.remove(rejected);
+      open.add(client as Client);
+    }
   });
   const stopObserving = observe(count, whenCurrent(open, clients));
   return () => {
@@ -132,7 +137,7 @@ function recordLeases(meter: Meter, pathOf: Measured["pathOf"], open: ReadonlySe
   };
   startAtZero({ "quorate.lease.kind": "leadership" });
   // A process's first lock can be taken and lost between two scrapes.
-  for (const reason of lossReasons) lose(0, { "quorate.lease.kind": "lock" }, reason);
+  for (const kind of lockKinds) for (const reason of lossReasons) lose(0, { "quorate.lease.kind": kind }, reason);
   const started = new Set<string>();
   // The series of other kinds, and those with a path, are known only when a contender starts to wait.
   const stopContenders = listen("quorate:contender", (resource) => {
@@ -157,6 +162,10 @@ function recordLeases(meter: Meter, pathOf: Measured["pathOf"], open: ReadonlySe
     stopListening();
     stopObserving();
   };
+}
+
+function isObservedElection({ kind, path }: LeasedResource, { elections }: Probed): boolean {
+  return kind === "leadership" && [...elections].some((election) => election.path === path);
 }
 
 function leaseAttributes(resource: LeasedResource, pathOf: Measured["pathOf"]): Attributes {

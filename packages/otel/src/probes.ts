@@ -1,7 +1,7 @@
 import type { Meter } from "@opentelemetry/api";
 import { listen } from "./channels.ts";
-import { readAll } from "./gauges.ts";
-import { observeGauge } from "./observe.ts";
+import { readAll, readOptions } from "./gauges.ts";
+import { observeGauge, type Reading } from "./observe.ts";
 
 /** A `ConfigWatcher` or a `ConfigTree` of `@quorate/config`. */
 export type ObservedConfig = ({ readonly path: string } | { readonly paths: readonly string[] }) & {
@@ -27,58 +27,135 @@ export interface ObservedRegistration {
   states(): AsyncIterableIterator<{ readonly kind: string }>;
 }
 
-/** A lock or permit that this process holds. */
-type Hold = { readonly path: string; readonly since: number };
-
-/** One series of a gauge. `read` receives the holds, oldest first. */
-export interface Probe {
-  readonly kind: "leadership" | "locks" | "config" | "registration";
-  readonly path: string;
-  readonly read: (holds: Iterable<Hold>) => Promise<boolean> | boolean | number;
+/** Checks a configuration or a registration without a request and without side effects. */
+interface Probe {
+  readonly label: string;
+  isFailing(): boolean;
 }
 
-const gauges = [
-  ["leadership", "quorate.election.has_leader", "quorate.lease.path", "", "1 if an election has a leader."],
-  ["locks", "quorate.lock.hold.age", "quorate.lock.path", "s", "Age of this process's oldest hold, or 0."],
-  ["config", "quorate.config.outdated", "quorate.config.path", "", "1 if the stored value cannot be used."],
-  ["registration", "quorate.registration.absent", "quorate.registration.name", "", "1 if it is not registered."],
-] as const;
+/** The recipes whose health the application has asked to observe. */
+export interface Probed {
+  readonly elections: Set<ObservedElection>;
+  readonly locks: Set<{ readonly path: string }>;
+  readonly configs: Set<Probe>;
+  readonly registrations: Set<Probe>;
+}
+
+/** The kinds of the leases of `@quorate/lock`. */
+export const lockKinds: readonly string[] = ["lock", "read-lock", "write-lock", "semaphore"];
 
 /** @returns the functions that stop the observation */
-export function observeProbes(meter: Meter, probes: Set<Probe>): (() => void)[] {
-  const holds = new Map<object, Hold>();
+export function observeHealth(meter: Meter, { elections, locks, configs, registrations }: Probed): (() => void)[] {
+  return [
+    observeElections(meter, elections),
+    ...observeLocks(meter, locks),
+    observeConfigs(meter, configs),
+    observeRegistrations(meter, registrations),
+  ];
+}
+
+function observeElections(meter: Meter, elections: Probed["elections"]): () => void {
+  const hasLeader = meter.createObservableGauge("quorate.election.has_leader", {
+    description: "1 if an election has a leader, or else 0.",
+  });
+  return observeGauge(hasLeader, async () =>
+    (await readAll(elections, (latch) => latch.leader(readOptions))).map(([{ path }, leader]) => ({
+      value: leader === undefined ? 0 : 1,
+      attributes: { "quorate.lease.path": path },
+    })),
+  );
+}
+
+function observeLocks(meter: Meter, locks: Probed["locks"]): (() => void)[] {
+  const age = meter.createObservableGauge("quorate.lock.hold.age", {
+    description: "Age of this process's oldest hold at or below a path. 0 if it has none.",
+    unit: "s",
+  });
+  // By lease, oldest first.
+  const holds = new Map<object, { readonly path: string; readonly since: number }>();
   const stopListening = listen("quorate:lease", ({ lease, kind, path, state }) => {
-    if (state === "acquired" && /lock|semaphore/.test(kind)) holds.set(lease, { path, since: performance.now() });
+    if (state === "acquired" && lockKinds.includes(kind)) holds.set(lease, { path, since: performance.now() });
     else holds.delete(lease);
   });
-  const stops = gauges.map(([kind, name, attribute, unit, description]) =>
-    observeGauge(meter.createObservableGauge(name, { description, unit }), async () =>
-      (await readAll(probes, async (probe) => probe.kind === kind && probe.read(holds.values())))
-        .filter(([probe]) => probe.kind === kind)
-        .map(([{ path }, value]) => ({ value: Number(value), attributes: { [attribute]: path } }))
-        // Of several readings with the same attributes, the last one counts.
-        .sort((a, b) => a.value - b.value),
-    ),
-  );
-  return [stopListening, ...stops];
+  const readAge = ({ path }: { readonly path: string }): Reading => {
+    const prefix = path.endsWith("/") ? path : `${path}/`;
+    const oldest = [...holds.values()].find((hold) => `${hold.path}/`.startsWith(prefix));
+    const value = oldest === undefined ? 0 : (performance.now() - oldest.since) / 1_000;
+    return { value, attributes: { "quorate.lock.path": path } };
+  };
+  return [stopListening, observeGauge(age, async () => [...locks].map(readAge))];
+}
+
+function observeConfigs(meter: Meter, configs: Probed["configs"]): () => void {
+  const outdated = meter.createObservableGauge("quorate.config.outdated", {
+    description: "1 if a configuration's stored value is invalid, deleted or unreadable, or else 0.",
+  });
+  return observeGauge(outdated, async () => readProbes(configs, "quorate.config.path"));
+}
+
+function observeRegistrations(meter: Meter, registrations: Probed["registrations"]): () => void {
+  const absent = meter.createObservableGauge("quorate.registration.absent", {
+    description: "1 if a registration or an ephemeral node is absent, or else 0.",
+  });
+  return observeGauge(absent, async () => readProbes(registrations, "quorate.registration.name"));
+}
+
+/** Probes with the same label share a series, which is 1 if any of them is failing. */
+function readProbes(probes: ReadonlySet<Probe>, attribute: string): Reading[] {
+  const failing = new Set([...probes].filter((probe) => probe.isFailing()).map(({ label }) => label));
+  return [...probes].map(({ label }) => ({ value: failing.has(label) ? 1 : 0, attributes: { [attribute]: label } }));
+}
+
+/** @returns a function that removes the probe */
+export function addConfigProbe(probes: Set<Probe>, config: ObservedConfig): () => void {
+  const isUnusable = () => config.invalid !== undefined || (config.missing && config.version.source !== "default");
+  // A tree leaves out a znode that it has never read, and is then not stale.
+  const isUnreadable = () => config.unreadable.length > 0 && config.stale;
+  if ("paths" in config) {
+    // A tree emits no event if its last valid value returns, so each export reads its state.
+    const probe = { label: config.paths.join(), isFailing: () => isUnusable() || isUnreadable() };
+    return addUntilClosed(probes, probe, config.watch());
+  }
+  // An export must not read a watcher's `invalid` or `version`: that decides which write `set({ version })` expects.
+  let keepsOldValue = isUnusable();
+  const stops = [
+    config.on("invalid", () => (keepsOldValue = true)),
+    config.on("missing", () => (keepsOldValue = true)),
+    config.on("change", () => (keepsOldValue = false)),
+    addUntilClosed(probes, { label: config.path, isFailing: () => keepsOldValue || isUnreadable() }, config.watch()),
+  ];
+  return () => {
+    for (const stop of stops) stop();
+  };
+}
+
+/** @returns a function that removes the probe */
+export function addRegistrationProbe(probes: Set<Probe>, registration: ObservedRegistration): () => void {
+  // An export must not read `state`: after a freeze, that gives up a session which an unread response could save.
+  let isAbsent = false;
+  const probe = { label: registration.path ?? registration.name, isFailing: () => isAbsent };
+  return addUntilClosed(probes, probe, registration.states(), ({ kind }) => (isAbsent = kind === "absent"));
 }
 
 /**
- * Passes each value to `onValue`, and calls `stops` after the last one or an error, which the recipe logs itself.
+ * Adds a probe until its recipe's updates end, because it was closed or has failed. The recipe logs a failure itself.
  *
- * @returns a function that ends the iteration
+ * @returns a function that removes the probe earlier
  */
-export function follow<T>(
-  values: AsyncIterableIterator<T>,
-  stops: (() => void)[],
-  onValue?: (value: T) => void,
+function addUntilClosed<Update>(
+  probes: Set<Probe>,
+  probe: Probe,
+  updates: AsyncIterableIterator<Update>,
+  onUpdate?: (update: Update) => void,
 ): () => void {
-  const stop = (): void => {
-    for (const each of stops) each();
-    void values.return?.();
+  const readUpdates = async (): Promise<void> => {
+    for await (const update of updates) onUpdate?.(update);
   };
-  (async () => {
-    for await (const value of values) onValue?.(value);
-  })().then(stop, stop);
-  return stop;
+  const remove = (): void => {
+    probes.delete(probe);
+    void updates.return?.();
+  };
+  probes.add(probe);
+  readUpdates().then(remove, remove);
+  return remove;
 }
