@@ -113,8 +113,8 @@ describe("observeLocks()", () => {
 });
 
 describe.for([
-  ["watcher", (client: Client, options = {}) => ConfigWatcher.open(client, "/config", options)],
-  ["tree", (client: Client, options = {}) => ConfigTree.open(client, "/config", options)],
+  ["watcher", (client: Client, options?: { default: object }) => ConfigWatcher.open(client, "/config", options)],
+  ["tree", (client: Client, options?: { default: object }) => ConfigTree.open(client, "/config", options)],
 ] as const)("observeConfig() of a %s", ([, open]) => {
   type Change = (admin: Client) => Promise<unknown>;
   const incidents: [string, Change, Change][] = [
