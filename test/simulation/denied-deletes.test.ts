@@ -1,5 +1,6 @@
 import { type Client, connect, digestAcl, Permission } from "@quorate/core";
-import { deleteOwnNode, ignoreNoNode, joinPath } from "@quorate/core/recipe";
+import { joinPath } from "@quorate/core/internal";
+import { deleteOwnNode, ignoreNoNode } from "@quorate/core/recipe";
 import { Group } from "@quorate/liveness";
 import { Mutex, Semaphore } from "@quorate/lock";
 import { ServiceRegistry } from "@quorate/registry";
@@ -49,7 +50,7 @@ const instance = { name: "orders", id: "a", address: "127.0.0.1", port: 80 };
 describe.each([
   ["the delete permission", Permission.delete],
   ["all permissions", Permission.all],
-])("after a service has lacked %s", (_, denied) => {
+])("after a service has lacked %s", (_lacked, denied) => {
   test.each(recipes)("the next holder of $name starts within a minute", ({ create }) =>
     play(denied, async ({ world, service, operator, deny }) => {
       const options = { onSuspended: "hold-until-deadline" } as const;

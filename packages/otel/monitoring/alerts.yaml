@@ -1,6 +1,7 @@
 # Prometheus alerting rules. The durations and thresholds are a starting point: adapt them to your service.
 # Each rule keeps the target label `namespace`, so that a healthy staging does not hide an outage of production with the
-# same `job`. If another label separates your environments, replace `namespace` with that label.
+# same `job`. If another label separates your environments, replace `namespace` with that label. A namespace whose
+# processes are all gone looks like a deleted one, so also alert on `up`.
 groups:
   - name: quorate
     rules:

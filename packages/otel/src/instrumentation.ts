@@ -1,5 +1,6 @@
 import { type Meter, type MeterProvider, metrics, type Tracer, type TracerProvider, trace } from "@opentelemetry/api";
 import type { LeasedResource } from "@quorate/core";
+import { invalidArgument } from "@quorate/core/internal";
 import { scopeName } from "./attributes.ts";
 import type { Observed, ObservedQueue, ObservedSchedule, ObservedService } from "./gauges.ts";
 import { recordMetrics } from "./metrics.ts";
@@ -138,8 +139,11 @@ export class QuorateInstrumentation {
    * `leader()`.
    *
    * @returns a function that stops the export
+   * @throws InvalidArgumentError
    */
   observeElection(latch: ObservedElection): () => void {
+    if (typeof latch?.leader !== "function")
+      throw invalidArgument("latch", "a LeaderLatch", latch, { op: "observeElection" });
     this.#probed.elections.add(latch);
     return () => void this.#probed.elections.delete(latch);
   }
@@ -150,8 +154,11 @@ export class QuorateInstrumentation {
    * sends no requests, and the series does not end when a client is closed.
    *
    * @returns a function that stops the export
+   * @throws InvalidArgumentError
    */
   observeLocks(locks: { readonly path: string }): () => void {
+    if (typeof locks?.path !== "string" || !locks.path.startsWith("/"))
+      throw invalidArgument("locks", "an object with an absolute path", locks, { op: "observeLocks" });
     this.#probed.locks.add(locks);
     return () => void this.#probed.locks.delete(locks);
   }

@@ -1,4 +1,5 @@
 import type { Meter } from "@opentelemetry/api";
+import { catchNoAuth } from "@quorate/core/internal";
 import { listen } from "./channels.ts";
 import { readAll, readOptions } from "./gauges.ts";
 import { observeGauge, type Reading } from "./observe.ts";
@@ -59,8 +60,9 @@ function observeElections(meter: Meter, elections: Probed["elections"]): () => v
     description: "1 if an election has a leader, or else 0.",
   });
   return observeGauge(hasLeader, async () =>
-    (await readAll(elections, (latch) => latch.leader(readOptions))).map(([{ path }, leader]) => ({
-      value: leader === undefined ? 0 : 1,
+    (await readAll(elections, (latch) => catchNoAuth(latch.leader(readOptions)))).map(([{ path }, leader]) => ({
+      // A candidate cannot lead without read permission. If another process sees a leader, the alert believes it.
+      value: leader === undefined || leader === "unreadable" ? 0 : 1,
       attributes: { "quorate.lease.path": path },
     })),
   );

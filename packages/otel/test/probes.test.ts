@@ -54,6 +54,18 @@ describe("observeElection()", () => {
       expect(await scrape(hasLeader)).toEqual({ "/leader": 0 });
     }));
 
+  test("exports 0 if an ACL denies the election", () =>
+    withScene(async ({ client, admin, instrumentation, scrape }) => {
+      await admin.create("/leader", null, { acl: adminOnly });
+      instrumentation.observeElection(new LeaderLatch(client, "/leader"));
+      expect(await scrape(hasLeader)).toEqual({ "/leader": 0 });
+    }));
+
+  test("throws if it gets only a path", () =>
+    withScene(async ({ instrumentation }) => {
+      expect(() => instrumentation.observeElection({ path: "/leader" } as never)).toThrow("must be a LeaderLatch");
+    }));
+
   test("adds the path to the terms of only that election", () =>
     withScene(async ({ client, instrumentation, scrape }) => {
       instrumentation.observeElection(new LeaderLatch(client, "/leader"));
@@ -73,6 +85,12 @@ describe("observeElection()", () => {
 });
 
 describe("observeLocks()", () => {
+  test.for(["/locks", { path: "locks" }])("throws if it gets %j", (locks) =>
+    withScene(async ({ instrumentation }) => {
+      expect(() => instrumentation.observeLocks(locks as never)).toThrow("with an absolute path");
+    }),
+  );
+
   test.for([
     ["mutex", (client: Client) => new Mutex(client, "/lock")],
     ["read lock", (client: Client) => new ReadWriteLock(client, "/lock").read],
