@@ -37,7 +37,7 @@ const names: OptionNames<ShutdownOptions> = defineCallOptions({
   minDurationMs: true,
 });
 
-const defaultTimeoutMs = 28_000;
+export const defaultShutdownTimeoutMs = 28_000;
 
 /** How long before the deadline each step must end, in shares of up to a second, so that the later ones have time. */
 const reservedShares = { drain: 3, requests: 2, hooks: 1, holds: 1, close: 0 };
@@ -68,7 +68,11 @@ export class Shutdown {
 
   async start(options: ShutdownOptions): Promise<void> {
     checkCallOptions(options, context);
-    const { httpServers = [], timeoutMs = defaultTimeoutMs, minDurationMs = Math.min(5_000, timeoutMs / 2) } = options;
+    const {
+      httpServers = [],
+      timeoutMs = defaultShutdownTimeoutMs,
+      minDurationMs = Math.min(5_000, timeoutMs / 2),
+    } = options;
     checkNumber("minDurationMs", minDurationMs, { min: 0, max: Number.MAX_SAFE_INTEGER }, context);
     const apps = [httpServers].flat().map(appOf);
     if (this.#done === undefined) {
@@ -100,7 +104,7 @@ export class Shutdown {
 
     // A close hook may close the database that a holder still needs.
     const holds = holdsOf(client);
-    holds.maxAgeMs = Number.isFinite(timeoutMs) ? timeoutMs : defaultTimeoutMs;
+    holds.maxAgeMs = Number.isFinite(timeoutMs) ? timeoutMs : defaultShutdownTimeoutMs;
     // But a hold may also end only with its connection, so the hooks keep half of the time.
     const keptMs = Math.floor(Math.min(msLeftFor("drain"), holds.maxAgeMs) / 2);
     if (servers.length > 0) await holds.waitForCurrent(() => msLeftFor("drain") - keptMs);
