@@ -1,50 +1,28 @@
 import type { BeforeApplicationShutdown, OnApplicationShutdown, OnModuleDestroy } from "@nestjs/common";
 import type { HttpAdapterHost, ModulesContainer } from "@nestjs/core";
-import { type Client, type HttpServer, InvalidArgumentError } from "@quorate/core";
-import { ClosingServer, holdsOf, listNames, pause, realTimers, timers, untilAborted } from "@quorate/core/internal";
+import { type Client, InvalidArgumentError } from "@quorate/core";
 import { componentsOf, transientsOf } from "./container.ts";
 import { type Job, jobsOf, warnOfSharedPaths } from "./jobs.ts";
 import type { LockRunner } from "./lock-runner.ts";
 import { RunningCalls } from "./running-calls.ts";
+import { Shutdown } from "./shutdown.ts";
 import { attachRunner } from "./with-lock.ts";
 
-/** How long a registered instance keeps serving after it is disabled, so that its callers notice. */
-const maxDeregistrationMs = 5_000;
-/** The time that a call gets even if `shutdownTimeoutMs` is used up: enough to acquire a free lock. */
-const graceMs = 1_000;
-/** Without a timeout, a lock that is older than this counts as held for the life of the process. */
-const lifelongMs = 28_000;
-/** Tests call `app.close()` in a hook that has 5 s, and may have left a lock held. */
-const maxWaitWithoutSignalMs = 3_000;
-/** How long a new connection has to send its request when the server closes. */
-const firstRequestMs = 250;
-
-/**
- * Starts the jobs of one application, and shuts down in order: drains the client, waits for the locks, closes the
- * client.
- */
+/** Starts the jobs of one application, and maps Nest's hooks to the steps of its `Shutdown`. */
 export class Lifecycle {
   readonly #client: Client;
   readonly #locks: LockRunner;
-  readonly #http: HttpAdapterHost;
   readonly #running = new RunningCalls();
-  readonly #stop = new AbortController();
-  readonly #serverClosed = new AbortController();
+  readonly #shutdown: Shutdown;
   #jobs: readonly Job[] | undefined;
-  #remainingMs: number;
-  #hasSignal = false;
-  #closingServer: ClosingServer | undefined;
-  #holdsTimeout: Promise<undefined> | undefined;
   #firstHooks: object | undefined;
+  /** Both modules wait for the same drain. */
   #drained: Promise<void> | undefined;
-  #requestsEnded: Promise<void> | undefined;
-  #closed: Promise<void> | undefined;
 
   constructor(client: Client, locks: LockRunner, shutdownTimeoutMs: number, http: HttpAdapterHost) {
-    this.#http = http;
     this.#client = client;
     this.#locks = locks;
-    this.#remainingMs = shutdownTimeoutMs;
+    this.#shutdown = new Shutdown(client, locks, this.#running, http, shutdownTimeoutMs);
   }
 
   /** Closes the client, unless Nest has created all providers: from then on, the application can be closed. */
@@ -75,7 +53,7 @@ export class Lifecycle {
   }
 
   start(): void {
-    for (const job of this.#jobs ?? []) void this.#running.track(job.name, job.run(this.#stop.signal));
+    for (const job of this.#jobs ?? []) void this.#running.track(job.name, job.run(this.#shutdown.jobSignal));
   }
 
   /**
@@ -84,99 +62,20 @@ export class Lifecycle {
    * call decides which is which.
    */
   shutdownHooks(): OnModuleDestroy & BeforeApplicationShutdown & OnApplicationShutdown {
+    const shutdown = this.#shutdown;
+    const isFirst = (): boolean => hooks === this.#firstHooks;
     const hooks = {
       onModuleDestroy: () => {
         this.#firstHooks ??= hooks;
-        this.#drained ??= this.#drain();
+        this.#drained ??= shutdown.drain();
         return this.#drained;
       },
       beforeApplicationShutdown: (signal?: string) => {
-        this.#hasSignal ||= signal !== undefined;
-        if (hooks === this.#firstHooks) return;
-        // Nest closes the server next. close() needs timers, which a test may have stopped.
-        if (this.#hasSignal) void this.#closingServer?.close(firstRequestMs);
-        else this.#closingServer?.shortenKeepAlive();
-        this.#requestsEnded = this.#limitRequests();
+        if (signal !== undefined) shutdown.hasProcessSignal = true;
+        if (!isFirst()) shutdown.beforeServerCloses();
       },
-      onApplicationShutdown: () => (hooks === this.#firstHooks ? this.#finishLockedCalls() : this.#close()),
+      onApplicationShutdown: () => (isFirst() ? shutdown.afterServerClosed() : shutdown.closeClient()),
     };
     return hooks;
   }
-
-  async #drain(): Promise<void> {
-    const timeoutMs = this.#remainingMs;
-    holdsOf(this.#client).maxAgeMs = Number.isFinite(timeoutMs) ? timeoutMs : lifelongMs;
-    const server: HttpServer | undefined = this.#http.httpAdapter?.getHttpServer();
-    const close = (): Promise<void> => untilAborted(this.#serverClosed.signal);
-    if (server?.prependListener !== undefined) this.#closingServer = new ClosingServer({ server, close });
-    this.#locks.limitWaits(Math.max(timeoutMs, graceMs));
-    const drained = this.#client.drain({ timeoutMs, minDurationMs: Math.min(maxDeregistrationMs, timeoutMs / 2) });
-    // Also ends the backoff of a job that has failed.
-    this.#stop.abort();
-    await this.#spend(Promise.all([drained, this.#running.waitForAll(timeoutMs)]));
-  }
-
-  /**
-   * Nest now waits for the requests in flight, without a timeout and without calling a hook. Ends those that are in a
-   * locked method.
-   */
-  async #limitRequests(): Promise<void> {
-    const { signal } = this.#serverClosed;
-    await this.#spend(pause(Math.max(this.#remainingMs, graceMs), signal));
-    if (signal.aborted) return;
-    this.#locks.abortWaiting();
-    await pause(graceMs, signal);
-    if (signal.aborted || this.#locks.calls.names.length === 0) return;
-    await this.#close();
-    this.#locks.abandon();
-  }
-
-  /** The application closes its database in `onApplicationShutdown()`, so holders have to end before that. */
-  async #finishLockedCalls(): Promise<void> {
-    this.#serverClosed.abort();
-    await this.#requestsEnded;
-    const released = this.#limitHolds(holdsOf(this.#client).waitForCurrent(countdown(this.#remainingMs)));
-    await this.#spend(this.#locks.finish(this.#remainingMs, graceMs));
-    const methodsMs = this.#remainingMs;
-    await this.#spend(released);
-    // A timer may have called a locked method during that wait, which must not have used up the method's time.
-    if (methodsMs > 0) await this.#spend(this.#locks.finish(methodsMs, graceMs));
-  }
-
-  #close(): Promise<void> {
-    this.#closed ??= this.#closeClient();
-    return this.#closed;
-  }
-
-  async #closeClient(): Promise<void> {
-    await this.#spend(this.#locks.finish(this.#remainingMs));
-    const holds = holdsOf(this.#client);
-    await this.#limitHolds(holds.end(countdown(this.#remainingMs)));
-    const held = listNames(await holds.end(() => 0));
-    const names = [...this.#running.names, ...this.#locks.calls.names].join(", ");
-    const left = `${names && ` after shutdownTimeoutMs; still running: ${names}`}${held && `; still held: ${held}`}`;
-    if (left !== "") this.#client.logger.warn(`closing the client${left}`);
-    await this.#client.close();
-  }
-
-  /** Without a signal, both waits for the holds share one limit. It runs in real time, because a test may stop the clock. */
-  #limitHolds<T>(waiting: Promise<T>): Promise<T | undefined> {
-    if (this.#hasSignal) return waiting;
-    this.#holdsTimeout ??= new Promise((resolve) => {
-      realTimers.setTimeout(() => resolve(undefined), maxWaitWithoutSignalMs).unref();
-    });
-    return Promise.race([waiting, this.#holdsTimeout]);
-  }
-
-  /** Counts the wait against `shutdownTimeoutMs`. The time in the application's own hooks does not count. */
-  async #spend(waiting: Promise<unknown>): Promise<void> {
-    const startedAt = timers.performance.now();
-    await waiting;
-    this.#remainingMs = Math.max(0, this.#remainingMs - (timers.performance.now() - startedAt));
-  }
-}
-
-function countdown(ms: number): () => number {
-  const end = timers.performance.now() + ms;
-  return () => end - timers.performance.now();
 }

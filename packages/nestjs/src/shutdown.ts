@@ -1,0 +1,159 @@
+import type { HttpAdapterHost } from "@nestjs/core";
+import type { Client, HttpServer } from "@quorate/core";
+import { ClosingServer, holdsOf, listNames, pause, realTimers, timers, untilAborted } from "@quorate/core/internal";
+import type { LockRunner } from "./lock-runner.ts";
+import type { RunningCalls } from "./running-calls.ts";
+
+/** How long a registered instance keeps serving after it is disabled, so that its callers notice. */
+const maxDeregistrationMs = 5_000;
+/** The time that a call gets even if `shutdownTimeoutMs` is used up: enough to acquire a free lock. */
+const graceMs = 1_000;
+/** Without a timeout, a lock that is older than this counts as held for the life of the process. */
+const lifelongMs = 28_000;
+/** Tests call `app.close()` in a hook that has 5 s, and may have left a lock held. */
+const maxWaitWithoutProcessSignalMs = 3_000;
+/** How long a new connection has to send its request when the server closes. */
+const firstRequestMs = 250;
+
+/**
+ * The module's steps of a shutdown, which alternate with those of Nest and the application. The numbers are
+ * those of docs/operating/frameworks.md.
+ *
+ * 1. `drain()` stops the jobs, and disables the registrations.
+ * 2. The application's `onModuleDestroy()` and `beforeApplicationShutdown()` run.
+ * 3. `beforeServerCloses()` limits the requests in locked methods. Nest then closes the server.
+ * 4. `afterServerClosed()` waits for locked methods, and for the client's holds: its locks and taken items.
+ * 5. The application's `onApplicationShutdown()` closes what those needed, such as a database.
+ * 6. `closeClient()` waits for what has started since, and ends the session.
+ *
+ * Nest calls the steps one by one, so `client.shutdown()` cannot run them. A change there probably applies here too.
+ */
+export class Shutdown {
+  /** Whether a signal such as SIGTERM has caused the shutdown. If not, this may be a test with a stopped clock. */
+  hasProcessSignal = false;
+  readonly #client: Client;
+  readonly #locks: LockRunner;
+  readonly #jobs: RunningCalls;
+  readonly #http: HttpAdapterHost;
+  readonly #budget: Budget;
+  readonly #stopJobs = new AbortController();
+  readonly #serverClosed = new AbortController();
+  #closingServer: ClosingServer | undefined;
+  #holdsTimeout: Promise<undefined> | undefined;
+  /** Step 3 runs in the background. Step 4 awaits it, so that its time has been taken from the budget. */
+  #limitingRequests: Promise<void> | undefined;
+  #closed: Promise<void> | undefined;
+
+  constructor(client: Client, locks: LockRunner, jobs: RunningCalls, http: HttpAdapterHost, timeoutMs: number) {
+    this.#client = client;
+    this.#locks = locks;
+    this.#jobs = jobs;
+    this.#http = http;
+    this.#budget = new Budget(timeoutMs);
+  }
+
+  /** Aborts when the jobs must stop. Unlike the client's drain, it also ends the backoff of a job that has failed. */
+  get jobSignal(): AbortSignal {
+    return this.#stopJobs.signal;
+  }
+
+  async drain(): Promise<void> {
+    const timeoutMs = this.#budget.remainingMs;
+    holdsOf(this.#client).maxAgeMs = Number.isFinite(timeoutMs) ? timeoutMs : lifelongMs;
+    const server: HttpServer | undefined = this.#http.httpAdapter?.getHttpServer();
+    // Nest closes the server itself, so this only waits.
+    const close = (): Promise<void> => untilAborted(this.#serverClosed.signal);
+    if (server?.prependListener !== undefined) this.#closingServer = new ClosingServer({ server, close });
+    this.#locks.limitWaits(Math.max(timeoutMs, graceMs));
+    const drained = this.#client.drain({ timeoutMs, minDurationMs: Math.min(maxDeregistrationMs, timeoutMs / 2) });
+    this.#stopJobs.abort();
+    await this.#budget.spend(Promise.all([drained, this.#jobs.waitForAll(timeoutMs)]));
+  }
+
+  beforeServerCloses(): void {
+    // close() needs timers, which a test may have stopped.
+    if (this.hasProcessSignal) void this.#closingServer?.close(firstRequestMs);
+    else this.#closingServer?.shortenKeepAlive();
+    this.#limitingRequests = this.#limitRequests();
+  }
+
+  async afterServerClosed(): Promise<void> {
+    const budget = this.#budget;
+    this.#serverClosed.abort();
+    await this.#limitingRequests;
+    // This wait starts first, so that it covers only the holds that exist now.
+    const holdsEnded = this.#limitHolds(holdsOf(this.#client).waitForCurrent(budget.countdown()));
+    await budget.spend(this.#locks.finish(budget.remainingMs, graceMs));
+    const leftForMethodsMs = budget.remainingMs;
+    await budget.spend(holdsEnded);
+    // A timer may have called a locked method during that wait, which must not have used up the method's time.
+    if (leftForMethodsMs > 0) await budget.spend(this.#locks.finish(leftForMethodsMs, graceMs));
+  }
+
+  /** Idempotent, because step 3 calls it early if a request hangs in a locked method. */
+  closeClient(): Promise<void> {
+    this.#closed ??= this.#waitAndClose();
+    return this.#closed;
+  }
+
+  /** Nest waits for the requests without a timeout and without calling a hook. Ends those that are in a locked method. */
+  async #limitRequests(): Promise<void> {
+    const { signal: serverClosed } = this.#serverClosed;
+    await this.#budget.spend(pause(Math.max(this.#budget.remainingMs, graceMs), serverClosed));
+    if (serverClosed.aborted) return;
+    this.#locks.abortWaiting();
+    await pause(graceMs, serverClosed);
+    if (serverClosed.aborted || this.#locks.calls.names.length === 0) return;
+    await this.closeClient();
+    this.#locks.abandon();
+  }
+
+  async #waitAndClose(): Promise<void> {
+    await this.#budget.spend(this.#locks.finish(this.#budget.remainingMs));
+    const holds = holdsOf(this.#client);
+    await this.#limitHolds(holds.end(this.#budget.countdown()));
+    // #limitHolds() may cut that wait short, so the names come from a second call, which has no time to wait.
+    this.#warnOfUnfinished(await holds.end(() => 0));
+    await this.#client.close();
+  }
+
+  #warnOfUnfinished(held: readonly string[]): void {
+    const running = [...this.#jobs.names, ...this.#locks.calls.names];
+    if (running.length === 0 && held.length === 0) return;
+    let message = "closing the client";
+    if (running.length > 0) message += ` after shutdownTimeoutMs; still running: ${running.join(", ")}`;
+    if (held.length > 0) message += `; still held: ${listNames(held)}`;
+    this.#client.logger.warn(message);
+  }
+
+  /** Without a process signal, the waits of steps 4 and 6 share one limit, in real time: the clock may be stopped. */
+  #limitHolds(waiting: Promise<unknown>): Promise<unknown> {
+    if (this.hasProcessSignal) return waiting;
+    this.#holdsTimeout ??= new Promise((resolve) => {
+      realTimers.setTimeout(() => resolve(undefined), maxWaitWithoutProcessSignalMs).unref();
+    });
+    return Promise.race([waiting, this.#holdsTimeout]);
+  }
+}
+
+/** What is left of `shutdownTimeoutMs`. It is not a deadline, because the application's own hooks do not count. */
+class Budget {
+  remainingMs: number;
+
+  constructor(totalMs: number) {
+    this.remainingMs = totalMs;
+  }
+
+  /** Subtracts the time until `waiting` resolves. It does not limit the wait. */
+  async spend(waiting: Promise<unknown>): Promise<void> {
+    const startedAt = timers.performance.now();
+    await waiting;
+    this.remainingMs = Math.max(0, this.remainingMs - (timers.performance.now() - startedAt));
+  }
+
+  /** Counts down from what is left now, without spending it. */
+  countdown(): () => number {
+    const end = timers.performance.now() + this.remainingMs;
+    return () => end - timers.performance.now();
+  }
+}
