@@ -1,6 +1,15 @@
 import type { HttpAdapterHost } from "@nestjs/core";
 import type { Client, HttpServer } from "@quorate/core";
-import { ClosingServer, holdsOf, listNames, pause, realTimers, timers, untilAborted } from "@quorate/core/internal";
+import {
+  ClosingServer,
+  defaultShutdownTimeoutMs,
+  holdsOf,
+  listNames,
+  pause,
+  realTimers,
+  timers,
+  untilAborted,
+} from "@quorate/core/internal";
 import type { LockRunner } from "./lock-runner.ts";
 import type { RunningCalls } from "./running-calls.ts";
 
@@ -8,8 +17,6 @@ import type { RunningCalls } from "./running-calls.ts";
 const maxDeregistrationMs = 5_000;
 /** The time that a call gets even if `shutdownTimeoutMs` is used up: enough to acquire a free lock. */
 const graceMs = 1_000;
-/** Without a timeout, a lock that is older than this counts as held for the life of the process. */
-const lifelongMs = 28_000;
 /** Tests call `app.close()` in a hook that has 5 s, and may have left a lock held. */
 const maxWaitWithoutProcessSignalMs = 3_000;
 /** How long a new connection has to send its request when the server closes. */
@@ -59,7 +66,8 @@ export class Shutdown {
 
   async drain(): Promise<void> {
     const timeoutMs = this.#budget.remainingMs;
-    holdsOf(this.#client).maxAgeMs = Number.isFinite(timeoutMs) ? timeoutMs : lifelongMs;
+    // Even without a timeout, the shutdown must not wait for a lock that is held for the life of the process.
+    holdsOf(this.#client).maxAgeMs = Number.isFinite(timeoutMs) ? timeoutMs : defaultShutdownTimeoutMs;
     const server: HttpServer | undefined = this.#http.httpAdapter?.getHttpServer();
     // Nest closes the server itself, so this only waits.
     const close = (): Promise<void> => untilAborted(this.#serverClosed.signal);
