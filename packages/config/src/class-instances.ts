@@ -103,7 +103,7 @@ export function hasEqualState(first: unknown, second: unknown, comparison: Compa
     if (types.isDate(a) && types.isDate(b) && !Object.is(a.getTime(), b.getTime())) return false;
     const [ofA, ofB] = [read(a), read(b)];
     if (ofA.text !== ofB.text) return false;
-    if (comparison !== "visible" && isShared(a) && !textPrototypes.has(Object.getPrototypeOf(a))) {
+    if (comparison !== "visible" && isShared(a) && !comparableByString.has(Object.getPrototypeOf(a))) {
       const [from, to] = [origins.get(a), origins.get(b)];
       if (from === undefined || from.path !== to?.path) return false;
       if (!from.inputs.every((input, i) => isSameInput[comparison](input, to.inputs[i]))) return false;
@@ -127,8 +127,8 @@ const nativeTypes = [
   types.isKeyObject,
   types.isNativeError,
 ];
-/** The text of these is their whole state. A subclass may have more. */
-const textPrototypes = new Set<unknown>([URL.prototype, URLSearchParams.prototype, RegExp.prototype]);
+/** The prototypes of the classes whose `toString()` returns their whole state. A subclass may have more state. */
+const comparableByString = new Set<unknown>([URL.prototype, URLSearchParams.prototype, RegExp.prototype]);
 
 const isSameInput = {
   draft: memoized((a, b) => hasEqualState(a, b, "visible")),

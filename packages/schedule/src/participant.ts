@@ -280,7 +280,7 @@ export class Participant {
           `${this.#describe(run)} has ignored its signal for ${limitMs} ms; later runs may overlap it`,
         );
       }
-      // `onOverlap` needs the real end.
+      // The first record set `endedAt` to the timeout. Update it, because `onOverlap` must count this wait too.
       if (isFailed && wasRunning) await this.#record(lease, run, "failed", { error: error?.message });
     }
     peek(() => lease.assertHeld());

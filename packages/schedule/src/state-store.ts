@@ -52,8 +52,8 @@ export interface VersionedWrite {
 
 interface Recovered {
   readonly state: ScheduleState;
-  /** Whether the znode must be rewritten. */
-  readonly isRepaired: boolean;
+  /** Whether `state` differs from the data in the znode. */
+  readonly needsRewrite: boolean;
   /** The reasons, for the log. */
   readonly warnings: readonly string[];
 }
@@ -118,7 +118,7 @@ export class StateStore {
       const control = this.#controlIn(controlNode);
       const pending = pendingTriggers(control);
       const restored = pending.find(({ id }) => this.#startedTriggers.has(id));
-      const isRepair = recovered.isRepaired || restored !== undefined;
+      const isRepair = recovered.needsRewrite || restored !== undefined;
       const step = isRepair ? undefined : decide(this.#withoutFinished(recovered.state), { ...control, asOf });
       if (step?.kind === "wait") return { step };
       const next = step?.state ?? recovered.state;
@@ -183,8 +183,8 @@ export class StateStore {
       await this.#value.change("record", {}, async (write, callOptions) => {
         const base = await readNewest(this.#client, this.path, callOptions);
         const recovered = await this.#recover(base, now(), now());
-        const { state, isRepaired } = recovered;
-        if (!isRepaired && !state.fires.some(isOpen)) return true;
+        const { state, needsRewrite } = recovered;
+        if (!needsRewrite && !state.fires.some(isOpen)) return true;
         const fires = state.fires.map((record) =>
           isOpen(record) ? { ...record, ...(outcome !== "running" && { outcome, endedAt }), error } : record,
         );
@@ -230,7 +230,7 @@ export class StateStore {
       const fires = state.fires.filter(({ at, outcome }) => outcome !== "skipped" || at.getTime() <= now);
       state = { ...state, settledUntil: instant(now), fires };
     }
-    return { state: { ...state, started: this.#started }, isRepaired: state !== found, warnings };
+    return { state: { ...state, started: this.#started }, needsRewrite: state !== found, warnings };
   }
 
   /** Whether the state lacks a run that this process has seen. */

@@ -44,7 +44,10 @@ export class ClosingServer {
   readonly #app: HttpApp;
   /** The responses that have not been sent completely. */
   readonly #responses = new Set<HttpResponse>();
-  /** When each connection without a request was accepted. One with TLS stays until its response has closed it. */
+  /**
+   * The sockets that have not sent a request yet, and when each was accepted. With TLS, a request has a different
+   * socket object than the `connection` event, so the entry stays until the connection closes.
+   */
   readonly #unused = new Map<unknown, number>();
   readonly #ended = new AbortController();
 

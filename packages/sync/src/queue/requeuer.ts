@@ -35,7 +35,7 @@ export interface RequeuerParts {
   readonly logger: Logger;
 }
 
-/** Takes a claimed item off its position: deletes it, or moves it to the end of the queue or to the dead letters. */
+/** Deletes a claimed item, or moves it to the end of the queue or to the dead letters. */
 export class Requeuer {
   readonly #parts: RequeuerParts;
 

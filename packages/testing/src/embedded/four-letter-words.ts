@@ -29,31 +29,32 @@ type Word = (report: ServerReport) => string;
 export const fourLetterWords: ReadonlyMap<string, Word> = new Map<string, Word>([
   ["ruok", () => "imok"],
   ["isro", ({ isReadOnly }) => (isReadOnly ? "ro" : "rw")],
-  ["srvr", (report) => lines(summary(report, []))],
+  ["srvr", (report) => joinLines(summary(report, []))],
   [
     "stat",
-    (report) => lines(summary(report, ["Clients:", ...report.connections.map((c) => connectionLine(c, "brief")), ""])),
+    (report) =>
+      joinLines(summary(report, ["Clients:", ...report.connections.map((c) => connectionLine(c, "brief")), ""])),
   ],
-  ["mntr", (report) => lines(statistics(report))],
-  ["conf", (report) => lines(configuration(report))],
-  ["envi", (report) => lines(environment(report))],
-  ["cons", ({ connections }) => lines([...connections.map((c) => connectionLine(c, "full")), ""])],
-  ["wchs", ({ state }) => lines(watchSummary(state.watches.data))],
-  ["wchc", ({ state }) => lines(watchesBySession(state.watches.data))],
-  ["wchp", ({ state }) => lines(watchesByPath(state.watches.data))],
-  ["dump", (report) => lines(dump(report))],
+  ["mntr", (report) => joinLines(statistics(report))],
+  ["conf", (report) => joinLines(configuration(report))],
+  ["envi", (report) => joinLines(environment(report))],
+  ["cons", ({ connections }) => joinLines([...connections.map((c) => connectionLine(c, "full")), ""])],
+  ["wchs", ({ state }) => joinLines(watchSummary(state.watches.data))],
+  ["wchc", ({ state }) => joinLines(watchesBySession(state.watches.data))],
+  ["wchp", ({ state }) => joinLines(watchesByPath(state.watches.data))],
+  ["dump", (report) => joinLines(dump(report))],
   [
     "crst",
     ({ connections }) => {
       for (const { traffic } of connections) traffic.reset();
-      return lines(["Connection stats reset."]);
+      return joinLines(["Connection stats reset."]);
     },
   ],
   [
     "srst",
     ({ traffic }) => {
       traffic.reset();
-      return lines(["Server stats reset."]);
+      return joinLines(["Server stats reset."]);
     },
   ],
 ]);
@@ -63,8 +64,8 @@ function version(report: ServerReport): string {
   return `${report.release}-embedded, built on 2022-02-25 08:49 UTC`;
 }
 
-function lines(all: readonly string[]): string {
-  return all.map((line) => `${line}\n`).join("");
+function joinLines(lines: readonly string[]): string {
+  return lines.map((line) => `${line}\n`).join("");
 }
 
 /** ZooKeeper counts the root twice: as `/` and as the empty path. */
