@@ -443,7 +443,7 @@ describe("a call that times out while permits are spare", () => {
     expect(call.state).toBe("failed");
   });
 
-  it("rejects in its turn if a later call was admitted while it was leaving", async () => {
+  it("rejects with TIMEOUT although it becomes first in the queue, if a later call has passed it", async () => {
     const large = stalled(9, 2);
     const other = stalled(9);
     const call = acquire(9, { timeoutMs: 50 });

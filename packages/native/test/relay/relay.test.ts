@@ -235,9 +235,14 @@ test("rearm() reports the response and withholds it from the C client", async ()
 test("the relay wakes the C client until it has sent all submitted requests", async () => {
   await open();
   expectCall();
+  expectCall();
   await eventually(() => expect(seen.length).toBeGreaterThan(2));
   send(5);
   await eventually(() => expect(types()).toEqual([OpCode.exists]));
+  const afterFirst = seen.length;
+  await eventually(() => expect(seen.length).toBeGreaterThan(afterFirst + 2));
+  send(6);
+  await eventually(() => expect(types()).toEqual([OpCode.exists, OpCode.exists]));
   expect(new Set(seen)).toEqual(new Set([Xid.ping]));
   // One wake-up may already be in flight.
   const sofar = seen.length;
