@@ -16,7 +16,12 @@ export interface NestStyleLogger {
 type Level = keyof Logger;
 type Methods = Readonly<Record<string, ((...args: unknown[]) => unknown) | undefined>>;
 
+/** Identifies a warning that the command treats specially, so that its wording is free to change. */
+type WarningKind = "outage-ended" | "config-not-created";
+type LineWriter = (line: string, about: { readonly error?: unknown; readonly kind?: WarningKind }) => void;
+
 const adapted = new WeakSet<object>();
+const lineWriters = new WeakMap<Logger, LineWriter>();
 
 /**
  * Resolves the `logger` option. The result never throws.
@@ -43,13 +48,21 @@ export function resolveLogger(option: Logger | NestStyleLogger | false | undefin
 }
 
 /** Passes on what the default logger would print, as the message and its reason. `write` must limit repetitions. */
-export function lineLogger(write: (line: string, error: unknown) => void): Logger {
+export function lineLogger(write: LineWriter): Logger {
   const log: Logger["warn"] = (message, details) =>
-    write(message + formatReason(message, details), splitDetails(details).error);
+    write(message + formatReason(message, details), { error: splitDetails(details).error });
   const logger = safeLogger({ ...silentLogger, warn: log, error: log });
   adapted.add(logger);
   terseLoggers.add(logger);
+  lineWriters.set(logger, write);
   return logger;
+}
+
+/** Logs a warning. Only a `lineLogger()` receives `kind`: in the details, it would appear in applications' logs. */
+export function warnWithKind(logger: Logger, kind: WarningKind, message: string): void {
+  const write = lineWriters.get(logger);
+  if (write === undefined) logger.warn(message);
+  else safeLogger({ ...silentLogger, warn: (line) => write(line, { kind }) }).warn(message);
 }
 
 function adapt(logger: Methods, toArguments: (message: string, details?: object) => unknown[], info = "info"): Logger {

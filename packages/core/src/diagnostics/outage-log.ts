@@ -3,6 +3,7 @@ import { timers } from "../time/timers.ts";
 import { routine } from "./default-logger.ts";
 import { formatReason } from "./log-format.ts";
 import type { Logger } from "./logger.ts";
+import { warnWithKind } from "./logger-adapters.ts";
 
 /** Failed attempts are routine for this long after a disconnect: a server restarts, or the ensemble elects a leader. */
 const routineMs = 2_000;
@@ -48,7 +49,7 @@ export class OutageLog {
   /** The recovery is a warning, so that every log that shows the start also shows the end. */
   connected(server: string): void {
     if (this.#warnedAt === undefined || this.#isRoutine) return;
-    this.#logger.warn(`connected to ${server} ${this.#progress}`);
+    warnWithKind(this.#logger, "outage-ended", `connected to ${server} ${this.#progress}`);
   }
 
   get #isRoutine(): boolean {

@@ -81,10 +81,10 @@ export async function withClient<T>(
   const shell = extra === undefined ? enclosingShell.getStore() : undefined;
   let isOpen = false;
   // The command itself reports the first connection, its own errors, and invalid instances.
-  const logger = lineLogger((line, error) => {
+  const logger = lineLogger((line, { error, kind }) => {
     // `config watch` accepts a configuration that does not exist yet.
-    if (line.includes("does not exist; waiting for a value")) return;
-    if (isOpen && !(error instanceof CommandError) && codeOf(error) !== "INVALID_ENTRY") out.log(line);
+    if (kind === "config-not-created") return;
+    if (isOpen && !(error instanceof CommandError) && codeOf(error) !== "INVALID_ENTRY") out.log(line, kind);
   });
   const client = await (shell === undefined ? openClient(run, options, { logger, ...extra }) : shell.connected(run));
   isOpen = true;

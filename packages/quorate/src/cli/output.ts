@@ -89,10 +89,12 @@ export class Output {
     this.#writeStderr(`warning: ${text}\n`);
   }
 
-  /** Prints a warning of the library in a long-running command, at most once a minute. */
-  log(text: string): void {
-    // The end of each outage has its own server and figures.
-    const key = text.startsWith("connected to ") ? "connected" : text;
+  /**
+   * Prints a warning of the library in a long-running command, at most once a minute.
+   *
+   * @param key identifies the repetitions of a warning whose text varies, such as the end of an outage
+   */
+  log(text: string, key: string = text): void {
     if (!this.#showsLog || this.#logged.has(key)) return;
     const logged = this.#logged.add(key);
     setTimeout(() => logged.delete(key), repeatAfterMs).unref();

@@ -150,6 +150,8 @@ test("register forwards SIGTERM during an outage before its session ends", async
 });
 
 test("services --watch reports the cause and the end of an outage", async () => {
+  const log = vi.spyOn(Output.prototype, "log");
+  onTestFinished(() => log.mockRestore());
   const proxy = await startProxy();
   const command = start("services orders --watch", proxy);
   await command.says("watching");
@@ -158,6 +160,7 @@ test("services --watch reports the cause and the end of an outage", async () => 
   await command.says(/warning: failed to connect to \S+: ./);
   proxy.mode = "pass";
   await command.says("warning: connected to");
+  expect(log).toHaveBeenCalledWith(expect.stringContaining("connected to"), "outage-ended");
 });
 
 test("config watch warns of a deleted configuration, but not of one that does not exist yet", async () => {
@@ -190,7 +193,7 @@ test("locks --watch reports an unreadable znode once", async () => {
 test("the end of an outage is printed once a minute, even if the durations differ", () => {
   const out = new Output({}, true);
   const warn = vi.spyOn(out, "warn").mockReturnValue();
-  out.log("connected to zk1:2181 after 2 s and 1 failed attempt");
-  out.log("connected to zk2:2181 after 4 s and 7 failed attempts");
+  out.log("connected to zk1:2181 after 2 s and 1 failed attempt", "outage-ended");
+  out.log("connected to zk2:2181 after 4 s and 7 failed attempts", "outage-ended");
   expect(warn).toHaveBeenCalledTimes(1);
 });
