@@ -9,4 +9,5 @@ export {
 } from "@quorate/core";
 export { LeaderLatch, type LeaderLatchOptions } from "./leader-latch.ts";
 export type { Leader, Participant } from "./participants.ts";
-export { decodeProclamation, type Term } from "./term.ts";
+export { decodeProclamation } from "./proclamation.ts";
+export type { Term } from "./term.ts";

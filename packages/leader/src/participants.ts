@@ -1,7 +1,7 @@
 import type { CacheChange, CachedNode, ChildrenCache, Client, NodeCache, Znode } from "@quorate/core";
 import { catchNoAuth, isSameBytes, joinPath, LatestValue, nodeName, probesWhenSettling } from "@quorate/core/internal";
 import { type CallOptions, ignoreNoNode, sortContenders, type WaitQueue } from "@quorate/core/recipe";
-import { decodeProclamation } from "./term.ts";
+import { decodeProclamation } from "./proclamation.ts";
 
 /** A candidate in an election, as stored on the servers. */
 export interface Participant {

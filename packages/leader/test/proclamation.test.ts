@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { decodeProclamation, encodeProclamation } from "../src/term.ts";
+import { decodeProclamation, encodeProclamation } from "../src/proclamation.ts";
 
 describe("a proclamation", () => {
   const token = 0x1_0000_00ffn;

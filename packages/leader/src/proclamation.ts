@@ -1,0 +1,103 @@
+import { ConnectionLossError, type Data, type Lease } from "@quorate/core";
+import { bytesOf, hasUnknownOutcome, timers, withOutcome } from "@quorate/core/internal";
+import { type CallOptions, withDeadline } from "@quorate/core/recipe";
+
+/** Not unlimited, because a server closes the connection at each request above its `jute.maxbuffer`. */
+const maxRetries = 2;
+
+/** A call of `proclaim()`. The links point forward, so a call that has ended can be collected. */
+interface Call {
+  next?: { readonly call: Call; readonly done: Promise<unknown> };
+}
+
+/** Writes a term's proclamations. Retries a write whose response was lost, unless that could undo a later call. */
+export class Proclaimer {
+  readonly #term: Lease;
+  readonly #context: { readonly op: string; readonly path: string };
+  /** Starts as a placeholder, so that the first call has a predecessor too. */
+  #latest: Call = {};
+
+  constructor(term: Lease, directory: string) {
+    this.#term = term;
+    this.#context = { op: "proclaim", path: directory };
+  }
+
+  async proclaim(data: Data, options: CallOptions): Promise<void> {
+    const bytes = encodeProclamation(this.#term.fencingToken, bytesOf(data, this.#context));
+    const call: Call = {};
+    const startedAt = timers.performance.now();
+    const done = this.#write(bytes, options).catch((error: unknown) => {
+      if (!isLostWrite(error)) throw error;
+      const remaining = deductElapsed(options, startedAt);
+      return withDeadline(remaining, this.#context, (inner) => this.#retry(call, bytes, error, inner));
+    });
+    this.#latest.next = { call, done };
+    this.#latest = call;
+    await done;
+  }
+
+  async #retry(call: Call, bytes: Uint8Array, firstError: unknown, options: CallOptions): Promise<void> {
+    let error = firstError;
+    for (let retries = 0; retries < maxRetries && isLostWrite(error); retries++) {
+      // No `await` may come between this loop and the write: the retry would overwrite a call made in that gap.
+      for (let later = call.next; later !== undefined; later = later.call.next) {
+        const outcome = await outcomeOf(later.done);
+        if (outcome === "applied") return;
+        if (outcome === "unknown") throw error;
+      }
+      try {
+        await this.#write(bytes, options);
+        return;
+      } catch (retryError) {
+        // The first write may have been applied, whatever became of this one.
+        error = withOutcome(retryError, "unknown");
+      }
+    }
+    throw error;
+  }
+
+  #write(bytes: Uint8Array, options: CallOptions): Promise<unknown> {
+    return this.#term.transaction().set(this.#context.path, bytes).commit(options);
+  }
+}
+
+function deductElapsed({ signal, timeoutMs }: CallOptions, startedAt: number): CallOptions {
+  return { signal, timeoutMs: timeoutMs && Math.max(0, Math.round(startedAt + timeoutMs - timers.performance.now())) };
+}
+
+function outcomeOf(done: Promise<unknown>): Promise<"applied" | "not-applied" | "unknown"> {
+  return done.then(
+    () => "applied",
+    (error: unknown) => (hasUnknownOutcome(error) ? "unknown" : "not-applied"),
+  );
+}
+
+function isLostWrite(error: unknown): boolean {
+  return error instanceof ConnectionLossError && error.outcome === "unknown";
+}
+
+/**
+ * The proclamation is stored in the latch's directory, because Curator expects only the id in the leader's own znode.
+ * It is prefixed with the term's fencing token (16 hexadecimal digits and a line feed), so that readers never attribute
+ * an earlier leader's data to the next leader.
+ */
+export function encodeProclamation(fencingToken: bigint, data: Uint8Array | null): Uint8Array {
+  return Buffer.concat([Buffer.from(header(fencingToken)), data ?? new Uint8Array()]);
+}
+
+/**
+ * Extracts the proclaimed data from the data of a latch's directory.
+ *
+ * @returns null unless the term with this fencing token proclaimed it
+ * @internal
+ */
+export function decodeProclamation(stored: Uint8Array | null, fencingToken: bigint): Uint8Array | null {
+  if (stored === null || fencingToken < 0n) return null;
+  const expected = Buffer.from(header(fencingToken));
+  const isOfThisTerm = expected.equals(stored.subarray(0, expected.length));
+  return isOfThisTerm ? stored.subarray(expected.length) : null;
+}
+
+function header(fencingToken: bigint): string {
+  return `${BigInt.asUintN(64, fencingToken).toString(16).padStart(16, "0")}\n`;
+}
