@@ -24,8 +24,6 @@ export interface Term extends Lease {
 
 export class LatchTerm extends LeaseView implements Term {
   readonly ended: Promise<void>;
-  /** The delay before the latch rejoins, if the callback has failed. */
-  backoffMs = 0;
   readonly #lease: NodeLease;
   readonly #directory: string;
   readonly #proclaimer: Proclaimer;

@@ -1,0 +1,42 @@
+import { type BackoffOptions, backoffMs, pause, timers } from "@quorate/core/internal";
+
+/** Without it, candidates that all resign would spin, and a preferred one would win again immediately. */
+const rejoinIntervalMs = 500;
+
+/** Decides how long one `run()` or `terms()` stays out of the election after it has resigned. */
+export class RejoinPacer {
+  readonly #backoff: BackoffOptions | undefined;
+  readonly #minDelayMs: number;
+  #failures = 0;
+  /** Replaces the interval in the next `wait()`, unless it is 0. Only a failed callback sets it. */
+  #backoffMs = 0;
+  /** The first resignation needs no timer, so a lone candidate leads again under a test's stopped clock. */
+  #rejoinedAt = Number.NEGATIVE_INFINITY;
+
+  /** @param backoff undefined unless a failed callback runs again */
+  constructor(priority: number | undefined, backoff?: BackoffOptions) {
+    this.#minDelayMs = priority === undefined ? 0 : rejoinIntervalMs;
+    this.#backoff = backoff;
+  }
+
+  /** A callback that has run for the longest delay resets the backoff, however it has ended. */
+  recordRun(durationMs: number): void {
+    if (this.#backoff !== undefined && durationMs >= this.#backoff.maxMs) this.#failures = 0;
+  }
+
+  /** @returns the backoff in milliseconds, or undefined if a failed callback does not run again */
+  recordFailure(): number | undefined {
+    if (this.#backoff === undefined) return undefined;
+    this.#backoffMs = Math.max(Math.round(backoffMs(this.#failures++, this.#backoff)), this.#minDelayMs);
+    return this.#backoffMs;
+  }
+
+  /** Resolves when the latch may rejoin, or when either signal aborts. */
+  async wait(stop: AbortSignal, closed: AbortSignal): Promise<void> {
+    const pacedMs = Math.max(this.#rejoinedAt + rejoinIntervalMs - timers.performance.now(), this.#minDelayMs);
+    const delayMs = this.#backoffMs > 0 ? this.#backoffMs : pacedMs;
+    if (delayMs > 0) await pause(delayMs, stop, closed);
+    this.#backoffMs = 0;
+    this.#rejoinedAt = timers.performance.now();
+  }
+}
