@@ -1,6 +1,5 @@
 import type { CacheChange, CachedNode, Client, Stat } from "@quorate/core";
 import {
-  catchNoAuth,
   checkClient,
   checkNumber,
   checkOptions,
@@ -14,14 +13,12 @@ import {
   peekState,
   stoppable,
   timers,
-  transientRetryDelayMs,
   unknownStat,
   untilClosed,
   validatePath,
 } from "@quorate/core/internal";
-import { isPermanentError } from "@quorate/core/recipe";
-import type { Liveness } from "./liveness-tracker.ts";
-import { LivenessTracker } from "./liveness-tracker.ts";
+import { DeathConfirmer } from "./death-confirmer.ts";
+import { type Liveness, LivenessTracker } from "./liveness-tracker.ts";
 
 export interface WatchAliveOptions {
   /** `node` (default) watches the znode at the path. `children` watches each of its children. */
@@ -91,34 +88,20 @@ async function* watch(
 
   const onChange = (change: CacheChange): void => record(change, tracker, !client.readOnly);
   const changes = new BackgroundReader(cache.changes({ signal }), onChange, wakeup);
-  // One confirmation runs at a time, in the background. The loop starts each retry, so that no timer outlives it.
-  let confirmNotBefore = Number.NEGATIVE_INFINITY;
-  let failure: { readonly error: unknown } | undefined;
-  const confirm = async (now: number): Promise<void> => {
-    confirmNotBefore = Number.POSITIVE_INFINITY;
-    await confirmDeaths(client, path, tracker, signal).catch((error: unknown) => {
-      if (isPermanentError(error) && !cache.stale) failure = { error };
-      else if (!signal.aborted) client.logger.debug(`failed to confirm a death at ${path}; retrying`, { error });
-    });
-    // Either a request has failed, or a process has returned and the cache has not noticed that yet.
-    const mustRetry = (tracker.nextDeathAt ?? Number.POSITIVE_INFINITY) <= now;
-    confirmNotBefore = mustRetry ? timers.performance.now() + transientRetryDelayMs : now;
-    wakeup.notify();
-  };
+  const confirmer = new DeathConfirmer({ client, root: path, cache, tracker, wakeup, signal });
   while (!changes.hasEnded) {
     // After a reconnect, the cache is current before the tracker has received all of its changes. Wait for them, or a
     // process that died during the disconnect could be reported as alive.
     const isRecovering = !tracker.isCertain && !cache.stale;
     if (isRecovering) await new Promise<void>((resolve) => timers.setImmediate(resolve));
     if (changes.hasEnded || peekState(client) === "closed") break;
-    if (failure !== undefined) throw failure.error;
+    confirmer.throwIfFailed();
     const now = timers.performance.now();
     tracker.setCertain(!cache.stale, now);
-    const waitMs = Math.max(tracker.nextDeathAt ?? Number.POSITIVE_INFINITY, confirmNotBefore) - now;
-    if (waitMs <= 0 && tracker.isCertain) void confirm(now);
+    const waitMs = confirmer.startIfDue(now);
     const liveness = tracker.next();
     if (liveness === undefined) {
-      await waitForNotification(wakeup, waitMs > 0 ? waitMs : Number.POSITIVE_INFINITY);
+      await waitForNotification(wakeup, waitMs);
     } else {
       // Children often have unique names, so the tracker would grow forever if it kept the dead ones.
       if (mode === "children" && liveness.status === "dead") tracker.forget(liveness.path);
@@ -126,27 +109,6 @@ async function* watch(
     }
   }
   await changes.end;
-}
-
-/**
- * Asks a server about each process whose grace period has ended. A timer proves nothing: the process may have returned
- * while this client was blocked, or cut off without knowing it. And the cache of a busy group is never up to date.
- */
-async function confirmDeaths(
-  client: Client,
-  root: string,
-  tracker: LivenessTracker,
-  signal: AbortSignal,
-): Promise<void> {
-  const now = timers.performance.now();
-  // A sync covers only the reads of its own session, and a deposed leader still responds to a plain one.
-  const { session } = client;
-  await session.sync(root, { quorum: true, signal });
-  const checks = Array.from(tracker.overdue(now), async (path) => {
-    const stat = await catchNoAuth(session.exists(path, { signal }));
-    if (stat === undefined && !client.readOnly) tracker.confirmDeath(path, now);
-  });
-  await Promise.all(checks);
 }
 
 function record(change: CacheChange, tracker: LivenessTracker, isProven: boolean): void {
