@@ -295,22 +295,7 @@ export class NodeKeeper {
     const stored = new StoredForm(data, this.#adapter);
     const startedAt = now();
     const result = await createNode(session, this.#creation, stored, this.#ownership, this.#stop.signal);
-    if (result.kind === "occupied") {
-      const { stat, error } = result;
-      const waitMs = stat === undefined ? this.#unreadableWaitMs(session) : undefined;
-      // An ephemeral znode disappears with its session. Other znodes stay until they are deleted.
-      const isPermanent = stat === undefined ? waitMs === 0 : stat.ephemeralOwner === 0n;
-      const isNewer = stat !== undefined && isSessionBound(this.#creation) === (stat.ephemeralOwner !== 0n);
-      if (isNewer) this.#yield();
-      const isError = isPermanent && !(isNewer && this.#wasCreated);
-      this.#setState({ kind: "absent", reason: "occupied", error: isError ? error : undefined });
-      this.#skipWriteIfSuperseded();
-      const timer = waitMs ? timers.setTimeout(() => this.#wakeup.notify(), waitMs) : undefined;
-      const occupant = { isSame: ({ czxid }: Stat) => czxid === stat?.czxid, isOwn: false };
-      await this.#waitWhile(session, this.#creation.path, occupant).finally(() => timers.clearTimeout(timer));
-      if (isNewer && this.#creation.mode === "container") await pause(headStartMs, this.#stop.signal, session.signal);
-      return;
-    }
+    if (result.kind === "occupied") return this.#waitForOccupant(session, result.stat, result.error);
     this.#isSuperseded = false;
     this.#unreadableSince = undefined;
     const { path, stat } = result;
@@ -331,6 +316,27 @@ export class NodeKeeper {
     this.#touchedAt = startedAt;
     this.#scheduleTouch(startedAt);
     this.#setState({ kind: "present", path, czxid: stat.czxid });
+  }
+
+  /**
+   * Reports that another znode occupies the path, and waits for the next event.
+   *
+   * @param stat undefined if that znode is unreadable
+   */
+  async #waitForOccupant(session: Session, stat: Stat | undefined, error: Error): Promise<void> {
+    const waitMs = stat === undefined ? this.#unreadableWaitMs(session) : undefined;
+    // An ephemeral znode disappears with its session. An unreadable one counts as ephemeral until it is overdue.
+    const isEphemeral = stat === undefined ? waitMs !== 0 : stat.ephemeralOwner !== 0n;
+    // `createNode()` takes over an older process's znode of the keeper's kind, so this one belongs to a newer process.
+    const isSameKind = stat !== undefined && isEphemeral === isSessionBound(this.#creation);
+    if (isSameKind) this.#yield();
+    const wasTakenOver = isSameKind && this.#wasCreated;
+    this.#setState({ kind: "absent", reason: "occupied", error: isEphemeral || wasTakenOver ? undefined : error });
+    this.#skipWriteIfSuperseded();
+    const timer = waitMs ? timers.setTimeout(() => this.#wakeup.notify(), waitMs) : undefined;
+    const occupant = { isSame: ({ czxid }: Stat) => czxid === stat?.czxid, isOwn: false };
+    await this.#waitWhile(session, this.#creation.path, occupant).finally(() => timers.clearTimeout(timer));
+    if (isSameKind && this.#creation.mode === "container") await pause(headStartMs, this.#stop.signal, session.signal);
   }
 
   /**
