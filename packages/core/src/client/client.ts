@@ -30,6 +30,7 @@ import { type Route } from "../operations/route.ts";
 import { ZnodeOperations } from "../operations/znode-operations.ts";
 import { backoffMs } from "../retry/backoff.ts";
 import { retryPolicy } from "../retry/retry-policy.ts";
+import { fileWrites } from "../runtime/file-writes.ts";
 import { ContainerSweeper } from "../session/container-sweeper.ts";
 import { Session } from "../session/session.ts";
 import { notSent, SessionCore } from "../session/session-core.ts";
@@ -47,7 +48,7 @@ import { EnsembleFollower } from "./ensemble-follower.ts";
 import type { ResolvedOptions } from "./options.ts";
 import { Servers } from "./servers.ts";
 import { followService } from "./service-follower.ts";
-import { Shutdown, type ShutdownOptions } from "./shutdown.ts";
+import { resolvesWithin, Shutdown, type ShutdownOptions } from "./shutdown.ts";
 
 const closeOptions: OptionNames<{ readonly timeoutMs?: number | undefined }> = defineCallOptions({ timeoutMs: true });
 
@@ -412,7 +413,7 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
    * Calls that are waiting reject immediately with ClosedError. Requests in flight still get their responses, or reject
    * with ClosedError if the connection breaks. A disconnected client tries to reconnect while the session is alive,
    * because the session's ephemeral znodes would otherwise remain until it expires. A client that has left many empty
-   * containers first deletes them, for at most half of `timeoutMs` or 5 s.
+   * containers first deletes them, for at most half of `timeoutMs` or 5 s. Snapshot files get up to 1 s to be written.
    *
    * @param options `timeoutMs` is how long to wait for a server, in milliseconds. Default 2 000.
    * @throws InvalidArgumentError, and no other error
@@ -420,9 +421,14 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
   async close(options: { readonly timeoutMs?: number | undefined } = {}): Promise<void> {
     checkCallOptions(options, { op: "close", options: closeOptions });
     const { timeoutMs = 2_000 } = options;
+    // The end of the session can switch `timers` to a test's fake clock.
+    const clock = timers.performance;
+    const deadline = clock.now() + timeoutMs;
     this.#core.announceClose((error) => this.logger.error("a recipe failed to clean up before close()", { error }));
     this.#shutDown(undefined, timeoutMs);
     await this.closed;
+    if (fileWrites.size === 0) return;
+    await resolvesWithin(Math.min(1_000, deadline - clock.now()), Promise.allSettled(fileWrites));
   }
 
   /** Calls `close()`, but lets a `shutdown()` finish first: its drain ends loops, and so can end the caller's scope. */

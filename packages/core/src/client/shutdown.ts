@@ -68,11 +68,8 @@ export class Shutdown {
 
   async start(options: ShutdownOptions): Promise<void> {
     checkCallOptions(options, context);
-    const {
-      httpServers = [],
-      timeoutMs = defaultShutdownTimeoutMs,
-      minDurationMs = Math.min(5_000, timeoutMs / 2),
-    } = options;
+    const { httpServers = [], timeoutMs = defaultShutdownTimeoutMs } = options;
+    const { minDurationMs = Math.min(5_000, timeoutMs / 2) } = options;
     checkNumber("minDurationMs", minDurationMs, { min: 0, max: Number.MAX_SAFE_INTEGER }, context);
     const apps = [httpServers].flat().map(appOf);
     if (this.#done === undefined) {
@@ -127,7 +124,7 @@ export class Shutdown {
   }
 }
 
-async function resolvesWithin(timeoutMs: number, work: Promise<unknown>): Promise<boolean> {
+export async function resolvesWithin(timeoutMs: number, work: Promise<unknown>): Promise<boolean> {
   const resolved = new AbortController();
   void work.then(() => resolved.abort());
   await pause(timeoutMs, resolved.signal);
