@@ -41,15 +41,21 @@ describe.skipIf(provider === "process")("LocalCluster in Docker", () => {
     expect((await startMember({ image: "only-prefixed:1", firstPort: 31_500 })).Image).toBe(`${repo}:1`);
   });
 
-  test("runs the server as the container's root if the daemon reports that it is rootless", async ({ skip }) => {
-    skip(
-      process.platform === "linux" && process.getuid?.() !== 0,
-      "needs root to delete the files of a container's root",
-    );
-    const { dockerode } = (await getContainerRuntimeClient()).container;
-    const info = vi.spyOn(dockerode, "info").mockResolvedValue({ ["SecurityOptions"]: ["name=rootless"] });
-    onTestFinished(() => info.mockRestore());
-    const config = await startMember({ image, firstPort: 31_510 });
-    expect([config.User, config.Entrypoint]).toEqual(["0:0", ["zkServer.sh"]]);
-  });
+  test.for([
+    ["Docker", { ["SecurityOptions"]: ["name=rootless"] }],
+    ["Podman 4.3", { ["SecurityOptions"]: ["name=seccomp,profile=default"], ["Rootless"]: true }],
+  ] as const)(
+    "runs the server as the container's root if %s reports that it is rootless",
+    async ([, report], { skip }) => {
+      skip(
+        process.platform === "linux" && process.getuid?.() !== 0,
+        "needs root to delete the files of a container's root",
+      );
+      const { dockerode } = (await getContainerRuntimeClient()).container;
+      const info = vi.spyOn(dockerode, "info").mockResolvedValue(report);
+      onTestFinished(() => info.mockRestore());
+      const config = await startMember({ image, firstPort: 31_510 });
+      expect([config.User, config.Entrypoint]).toEqual(["0:0", ["zkServer.sh"]]);
+    },
+  );
 });

@@ -7,7 +7,7 @@ import { EnsembleError } from "../../errors.ts";
 import type { ProxyTarget } from "../../proxy/proxied-connection.ts";
 import type { BackendMember } from "../backend.ts";
 import { isFree } from "../free-ports.ts";
-import { assertCanPause, type ProcessCommand } from "../process/member.ts";
+import { assertCanPause, inUtf8, type ProcessCommand } from "../process/member.ts";
 import { waitFor, waitUntilStopped } from "../wait.ts";
 
 const stopTimeoutMs = 10_000;
@@ -138,12 +138,6 @@ export class DetachedMember implements BackendMember {
     }
     return pid;
   }
-}
-
-/** Java opens files with names outside ASCII only in a UTF-8 locale. Cron and services run in the locale C. */
-function inUtf8(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
-  const locale = env["LC_ALL"] || env["LC_CTYPE"] || env["LANG"] || "C";
-  return /utf-?8/i.test(locale) ? env : { ...env, LC_ALL: "C.UTF-8" };
 }
 
 /** Empty for a process that does not exist or has ended. */

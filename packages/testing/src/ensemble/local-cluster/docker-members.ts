@@ -90,8 +90,9 @@ type ContainerCreation = Parameters<ContainerRuntimeClient["container"]["dockero
 
 /** Runs a container as the current user of the host, so that it can write the mounted files and the user can delete them. */
 async function hostUserOf(client: ContainerRuntimeClient): Promise<ContainerCreation> {
-  const info: Readonly<Record<string, readonly string[] | null>> = await client.container.dockerode.info();
-  if (info["SecurityOptions"]?.includes("name=rootless")) {
+  const info: Readonly<Record<string, unknown>> = await client.container.dockerode.info();
+  // Podman 4.3 reports only `Rootless`.
+  if (info["Rootless"] === true || String(info["SecurityOptions"]).includes("name=rootless")) {
     // Rootless Docker and Podman map the container's root to the current user. The official image's entry point would
     // switch from root to another user, and transfer the files to that user.
     return { User: "0:0", Entrypoint: ["zkServer.sh"], Cmd: ["start-foreground"] };

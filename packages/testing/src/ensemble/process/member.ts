@@ -29,6 +29,11 @@ export function assertCanPause(memberId: number): void {
   throw new EnsembleError(`cannot pause or resume member ${memberId}: on Windows, that needs Docker`, { memberId });
 }
 
+/** Java opens files with names outside ASCII only in a UTF-8 locale. The user's locale may be C, or not installed. */
+export function inUtf8(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
+  return process.platform === "linux" ? { ...env, LC_ALL: "C.UTF-8" } : env;
+}
+
 /** A member as a child process. */
 export class ProcessMember implements BackendMember {
   readonly #id: number;
@@ -70,7 +75,7 @@ export class ProcessMember implements BackendMember {
     if (zookeeperHome !== undefined) this.#command = this.#commandBy(await javaRuntime(zookeeperHome));
     const { program, args, logFile } = this.#command;
     const log = openSync(logFile, "a");
-    const child = spawn(program, args, { stdio: ["ignore", log, log] });
+    const child = spawn(program, args, { stdio: ["ignore", log, log], env: inUtf8(process.env) });
     closeSync(log);
     const exited = new Promise<void>((resolve) => {
       const onEnd = (): void => {
