@@ -137,6 +137,25 @@ test.concurrent.for(["service", "NestJS", "Fastify", "Express"] as const)(
   },
 );
 
+test.concurrent("the NestJS sample exits with code 0 if a caller stops reading a large response", async ({
+  expect: expectHere,
+}) => {
+  await using stage = await Stage.open();
+  const download = "new StreamableFile(new Readable({ read() { this.push(Buffer.alloc(65_536)); } }))";
+  const imports = 'import { Readable } from "node:stream"; import { StreamableFile } from "@nestjs/common";';
+  await using running = await samples.start(
+    "NestJS",
+    stage.server.connectString,
+    (code) => imports + code.replace("27_000", "6_000").replace('return "ok"', `return ${download}`),
+  );
+  const response = await fetch(`http://127.0.0.1:${await portOf(running)}/livez`);
+
+  running.kill("SIGTERM");
+
+  expectHere(await running.result).toMatchObject({ status: 0 });
+  await expectHere(response.arrayBuffer()).rejects.toThrow("terminated");
+});
+
 test("as a worker of PM2, the service sample serves its metrics only on the worker's own port", async () => {
   await using stage = await Stage.open();
   await using reserved = new PortReservation();
