@@ -4,7 +4,6 @@ import { type Client, InvalidArgumentError } from "@quorate/core";
 import { componentsOf, transientsOf } from "./container.ts";
 import { type Job, jobsOf, warnOfSharedPaths } from "./jobs.ts";
 import type { LockRunner } from "./lock-runner.ts";
-import { RunningCalls } from "./running-calls.ts";
 import { Shutdown } from "./shutdown.ts";
 import { attachRunner } from "./with-lock.ts";
 
@@ -12,7 +11,6 @@ import { attachRunner } from "./with-lock.ts";
 export class Lifecycle {
   readonly #client: Client;
   readonly #locks: LockRunner;
-  readonly #running = new RunningCalls();
   readonly #shutdown: Shutdown;
   #jobs: readonly Job[] | undefined;
   #firstHooks: object | undefined;
@@ -22,7 +20,7 @@ export class Lifecycle {
   constructor(client: Client, locks: LockRunner, shutdownTimeoutMs: number, http: HttpAdapterHost) {
     this.#client = client;
     this.#locks = locks;
-    this.#shutdown = new Shutdown(client, locks, this.#running, http, shutdownTimeoutMs);
+    this.#shutdown = new Shutdown(client, locks, http, shutdownTimeoutMs);
   }
 
   /** Closes the client, unless Nest has created all providers: from then on, the application can be closed. */
@@ -53,7 +51,7 @@ export class Lifecycle {
   }
 
   start(): void {
-    for (const job of this.#jobs ?? []) void this.#running.track(job.name, job.run(this.#shutdown.jobSignal));
+    for (const job of this.#jobs ?? []) void this.#shutdown.jobs.track(job.name, job.run(this.#shutdown.jobSignal));
   }
 
   /**
@@ -62,19 +60,18 @@ export class Lifecycle {
    * call decides which is which.
    */
   shutdownHooks(): OnModuleDestroy & BeforeApplicationShutdown & OnApplicationShutdown {
-    const shutdown = this.#shutdown;
     const isFirst = (): boolean => hooks === this.#firstHooks;
     const hooks = {
       onModuleDestroy: () => {
         this.#firstHooks ??= hooks;
-        this.#drained ??= shutdown.drain();
+        this.#drained ??= this.#shutdown.drain();
         return this.#drained;
       },
       beforeApplicationShutdown: (signal?: string) => {
-        if (signal !== undefined) shutdown.hasProcessSignal = true;
-        if (!isFirst()) shutdown.beforeServerCloses();
+        if (signal !== undefined) this.#shutdown.hasProcessSignal = true;
+        if (!isFirst()) this.#shutdown.beforeServerCloses();
       },
-      onApplicationShutdown: () => (isFirst() ? shutdown.afterServerClosed() : shutdown.closeClient()),
+      onApplicationShutdown: () => (isFirst() ? this.#shutdown.afterServerClosed() : this.#shutdown.closeClient()),
     };
     return hooks;
   }

@@ -11,7 +11,7 @@ import {
   untilAborted,
 } from "@quorate/core/internal";
 import type { LockRunner } from "./lock-runner.ts";
-import type { RunningCalls } from "./running-calls.ts";
+import { RunningCalls } from "./running-calls.ts";
 
 /** How long a registered instance keeps serving after it is disabled, so that its callers notice. */
 const maxDeregistrationMs = 5_000;
@@ -38,12 +38,15 @@ const firstRequestMs = 250;
 export class Shutdown {
   /** Whether a signal such as SIGTERM has caused the shutdown. If not, this may be a test with a stopped clock. */
   hasProcessSignal = false;
+  /** The running jobs, which step 1 waits for. */
+  readonly jobs: RunningCalls = new RunningCalls();
+  readonly #stopJobs = new AbortController();
+  /** Aborts when the jobs must stop. Unlike the client's drain, it also ends the backoff of a job that has failed. */
+  readonly jobSignal: AbortSignal = this.#stopJobs.signal;
   readonly #client: Client;
   readonly #locks: LockRunner;
-  readonly #jobs: RunningCalls;
   readonly #http: HttpAdapterHost;
   readonly #budget: Budget;
-  readonly #stopJobs = new AbortController();
   readonly #serverClosed = new AbortController();
   #closingServer: ClosingServer | undefined;
   #holdsTimeout: Promise<undefined> | undefined;
@@ -51,17 +54,11 @@ export class Shutdown {
   #limitingRequests: Promise<void> | undefined;
   #closed: Promise<void> | undefined;
 
-  constructor(client: Client, locks: LockRunner, jobs: RunningCalls, http: HttpAdapterHost, timeoutMs: number) {
+  constructor(client: Client, locks: LockRunner, http: HttpAdapterHost, timeoutMs: number) {
     this.#client = client;
     this.#locks = locks;
-    this.#jobs = jobs;
     this.#http = http;
     this.#budget = new Budget(timeoutMs);
-  }
-
-  /** Aborts when the jobs must stop. Unlike the client's drain, it also ends the backoff of a job that has failed. */
-  get jobSignal(): AbortSignal {
-    return this.#stopJobs.signal;
   }
 
   async drain(): Promise<void> {
@@ -75,7 +72,7 @@ export class Shutdown {
     this.#locks.limitWaits(Math.max(timeoutMs, graceMs));
     const drained = this.#client.drain({ timeoutMs, minDurationMs: Math.min(maxDeregistrationMs, timeoutMs / 2) });
     this.#stopJobs.abort();
-    await this.#budget.spend(Promise.all([drained, this.#jobs.waitForAll(timeoutMs)]));
+    await this.#budget.spend(Promise.all([drained, this.jobs.waitForAll(timeoutMs)]));
   }
 
   beforeServerCloses(): void {
@@ -86,16 +83,15 @@ export class Shutdown {
   }
 
   async afterServerClosed(): Promise<void> {
-    const budget = this.#budget;
     this.#serverClosed.abort();
     await this.#limitingRequests;
     // This wait starts first, so that it covers only the holds that exist now.
-    const holdsEnded = this.#limitHolds(holdsOf(this.#client).waitForCurrent(budget.countdown()));
-    await budget.spend(this.#locks.finish(budget.remainingMs, graceMs));
-    const leftForMethodsMs = budget.remainingMs;
-    await budget.spend(holdsEnded);
+    const holdsEnded = this.#limitHolds(holdsOf(this.#client).waitForCurrent(this.#budget.countdown()));
+    await this.#budget.spend(this.#locks.finish(this.#budget.remainingMs, graceMs));
+    const leftForMethodsMs = this.#budget.remainingMs;
+    await this.#budget.spend(holdsEnded);
     // A timer may have called a locked method during that wait, which must not have used up the method's time.
-    if (leftForMethodsMs > 0) await budget.spend(this.#locks.finish(leftForMethodsMs, graceMs));
+    if (leftForMethodsMs > 0) await this.#budget.spend(this.#locks.finish(leftForMethodsMs, graceMs));
   }
 
   /** Idempotent, because step 3 calls it early if a request hangs in a locked method. */
@@ -121,17 +117,13 @@ export class Shutdown {
     const holds = holdsOf(this.#client);
     await this.#limitHolds(holds.end(this.#budget.countdown()));
     // #limitHolds() may cut that wait short, so the names come from a second call, which has no time to wait.
-    this.#warnOfUnfinished(await holds.end(() => 0));
+    const held = await holds.end(() => 0);
+    const running = [...this.jobs.names, ...this.#locks.calls.names];
+    let unfinished = "";
+    if (running.length > 0) unfinished += ` after shutdownTimeoutMs; still running: ${running.join(", ")}`;
+    if (held.length > 0) unfinished += `; still held: ${listNames(held)}`;
+    if (unfinished !== "") this.#client.logger.warn(`closing the client${unfinished}`);
     await this.#client.close();
-  }
-
-  #warnOfUnfinished(held: readonly string[]): void {
-    const running = [...this.#jobs.names, ...this.#locks.calls.names];
-    if (running.length === 0 && held.length === 0) return;
-    let message = "closing the client";
-    if (running.length > 0) message += ` after shutdownTimeoutMs; still running: ${running.join(", ")}`;
-    if (held.length > 0) message += `; still held: ${listNames(held)}`;
-    this.#client.logger.warn(message);
   }
 
   /** Without a process signal, the waits of steps 4 and 6 share one limit, in real time: the clock may be stopped. */
