@@ -1,10 +1,13 @@
 // oxlint-disable-next-line no-restricted-imports -- undici opens the socket, and this module only limits its handshake
 import { isIP, type Socket } from "node:net";
-import { messageOf, timers } from "@quorate/core/internal";
+import { timers } from "@quorate/core/internal";
 import { Agent, buildConnector, errors, Pool } from "undici";
 
 /** Allows for one lost SYN, which Linux retransmits after a second. */
 const failoverMs = 1_200;
+
+/** Callers receive these errors, so no subclass or property distinguishes them from undici's own. */
+const givenUpErrors = new WeakSet<Error>();
 
 /** Each pool gets its own connector, because undici 8 opens a second pool for requests that must not use HTTP/2. */
 export function failoverAgent(canFailOver: (origin: string) => boolean): Agent {
@@ -27,7 +30,8 @@ function failoverConnector({ allowH2 }: Pool.Options, canFailOver: () => boolean
     const socket = connect(options, callback) as unknown as Socket;
     const giveUp = (): void => {
       if (!socket.connecting || !canFailOver()) return;
-      failure = new errors.ConnectTimeoutError(`connecting to ${options.host} ${givenUp}`);
+      failure = new errors.ConnectTimeoutError(`connecting to ${options.host} timed out after ${failoverMs} ms`);
+      givenUpErrors.add(failure);
       timers.setImmediate(() => (failure = undefined));
       socket.destroy(failure);
     };
@@ -43,9 +47,7 @@ function failoverConnector({ allowH2 }: Pool.Options, canFailOver: () => boolean
   };
 }
 
-const givenUp = `timed out after ${failoverMs} ms`;
-
 /** Whether a handshake was given up for another instance, although its host may only be busy. */
 export function wasGivenUp(error: Error): boolean {
-  return messageOf(error).endsWith(givenUp);
+  return givenUpErrors.has(error);
 }
