@@ -7,12 +7,11 @@ import { type Dispatcher, Headers } from "undici";
  */
 export function copyRequest(request: Dispatcher.DispatchOptions): Dispatcher.DispatchOptions {
   const { headers, query } = request;
+  const copy = { ...request };
   // An absent option must stay absent, or it would override an interceptor's default.
-  return {
-    ...request,
-    ...(headers && { headers: copyFields(headers) }),
-    ...(query && { query: copyFields(query) }),
-  } as typeof request;
+  if (headers) copy.headers = copyFields(headers) as typeof headers;
+  if (query) copy.query = copyFields(query) as typeof query;
+  return copy;
 }
 
 /** Keeps the form, because interceptors may rely on it, and leaves the validation to undici. */
