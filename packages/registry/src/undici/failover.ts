@@ -27,15 +27,17 @@ export class Failover {
 
   /** Returns the instance for the next attempt, and counts it as tried. */
   pick(): ServiceInstance | undefined {
-    const filter = this.#triedPaths.size === 0 ? undefined : this.#mayTry;
-    const instance = this.#service.pick({ key: this.#key, filter });
+    const instance = this.#service.pick({
+      key: this.#key,
+      filter: this.#triedPaths.size > 0 ? this.#mayTry : undefined,
+    });
     if (instance !== undefined) this.#triedPaths.add(instance.path);
     return instance;
   }
 
   /** Whether an instance that has not been tried could take the request. */
   get hasOther(): boolean {
-    return !this.#isReturning && this.#hasAttemptsLeft && this.#service.eligible.some(this.#mayTry);
+    return !this.#isReturning && this.#triedPaths.size < this.#attempts && this.#service.eligible.some(this.#mayTry);
   }
 
   /** @returns whether to pick again */
@@ -45,11 +47,7 @@ export class Failover {
     if (wasGivenUp(error)) this.#slowPath ??= path;
     const failedQuickly = error.name !== "ConnectTimeoutError";
     this.#isReturning = !this.hasOther && failedQuickly && this.#slowPath !== undefined;
-    return this.#isReturning || this.#hasAttemptsLeft;
-  }
-
-  get #hasAttemptsLeft(): boolean {
-    return this.#triedPaths.size < this.#attempts;
+    return this.#isReturning || this.#triedPaths.size < this.#attempts;
   }
 
   readonly #mayTry = ({ path }: ServiceInstance): boolean =>
