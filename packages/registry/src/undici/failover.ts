@@ -27,10 +27,8 @@ export class Failover {
 
   /** Returns the instance for the next attempt, and counts it as tried. */
   pick(): ServiceInstance | undefined {
-    const instance = this.#service.pick({
-      key: this.#key,
-      filter: this.#triedPaths.size > 0 ? this.#mayTry : undefined,
-    });
+    const filter = this.#triedPaths.size === 0 ? undefined : this.#mayTry;
+    const instance = this.#service.pick({ key: this.#key, filter });
     if (instance !== undefined) this.#triedPaths.add(instance.path);
     return instance;
   }
