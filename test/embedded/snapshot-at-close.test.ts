@@ -7,7 +7,7 @@ import { type Client, connect } from "@quorate/core";
 import { ServiceRegistry } from "@quorate/registry";
 import { EmbeddedServer } from "@quorate/testing";
 import { simulate } from "@quorate/testing/simulation";
-import { describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { fileWrites, trackFileWrite } from "../../packages/core/src/runtime/file-writes.ts";
 import { eventually } from "../support/eventually.ts";
 
@@ -16,6 +16,13 @@ const views: Record<string, (client: Client, snapshotFile: string) => Promise<un
   async "a configuration"(client, snapshotFile) {
     await client.create("/services/orders/last", "1", { parents: true });
     await ConfigWatcher.open(client, "/services/orders/last", { snapshotFile });
+  },
+  async "a configuration from a reloaded module"(client, snapshotFile) {
+    vi.resetModules();
+    onTestFinished(() => void vi.resetModules());
+    const copy = await import("@quorate/config");
+    await client.create("/services/orders/last", "1", { parents: true });
+    await copy.ConfigWatcher.open(client, "/services/orders/last", { snapshotFile });
   },
   async "a service"(client, snapshotFile) {
     const registry = new ServiceRegistry(client);

@@ -116,8 +116,7 @@ export class Shutdown {
     await this.#budget.spend(this.#locks.finish(this.#budget.remainingMs));
     const holds = holdsOf(this.#client);
     await this.#limitHolds(holds.end(this.#budget.countdown()));
-    // #limitHolds() may cut that wait short, so the names come from a second call, which has no time to wait.
-    const held = await holds.end(() => 0);
+    const held = holds.names();
     const running = [...this.jobs.names, ...this.#locks.calls.names];
     let unfinished = "";
     if (running.length > 0) unfinished += ` after shutdownTimeoutMs; still running: ${running.join(", ")}`;

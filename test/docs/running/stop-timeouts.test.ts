@@ -169,6 +169,19 @@ test("the example's two timeouts give a leader and a shard the time that it stat
   }
 });
 
+test("a close hook waits for a lock for the stated time, and longer if timeoutMs is raised as stated", async () => {
+  const wait: Wait = async (server, options) => {
+    const client = await open(server);
+    await start(lock, client);
+    const hook = new Promise<void>((resolve) => {
+      void client.shutdown({ ...options, httpServers: [{ server: createServer(), close: async () => resolve() }] });
+    });
+    return secondsUntil(hook).finally(() => client.shutdown());
+  };
+  await expectWait(wait, {}, figure(section, /hooks wait only ([\d.]+) s/));
+  await expectWait(wait, { timeoutMs: (2 * 30 + figure(section, /twice the work plus (\d+) s/)) * 1_000 }, 30);
+});
+
 test("close() waits for the stated time if the write of a snapshot file hangs", async () => {
   void trackFileWrite(new Promise((resolve) => onTestFinished(() => resolve())));
   const wait: Wait = async (server) => secondsUntil((await open(server)).close());

@@ -88,6 +88,10 @@ export class Holds {
   async end(remainingMs: () => number): Promise<string[]> {
     this.#isEnding = true;
     while (remainingMs() > 0 && !this.#isOver) await pause(Math.min(pollMs, remainingMs()));
+    return this.names();
+  }
+
+  names(): string[] {
     this.#sweep();
     return Array.from(this.#holds.values(), ({ name }) => name);
   }
