@@ -1,4 +1,5 @@
 // @ts-check
+import { downloadJavaPeers } from "./maven.mjs";
 import { install, installBrowser, installTestTools, isInstalled } from "./packages.mjs";
 import { EnvironmentError, log, requiresAll } from "./shell.mjs";
 
@@ -11,13 +12,23 @@ const javaClient = [
   ["/usr/share/java/slf4j-simple.jar", "libslf4j-java"],
 ];
 
+/** @type {readonly Need[]} */
+const maven = [
+  ["javac", "default-jdk-headless"],
+  ["mvn", "maven"],
+];
+
 /**
  * The third-party clients that test/interop runs, and their system packages. @satisfies {Record<string, readonly
  * Need[]>}
  */
 const peers = {
   "ZooKeeper's command line": javaClient,
-  "Apache Curator": [
+  "Apache Curator": maven,
+  "Spring Cloud Zookeeper": maven,
+  "Apache Dubbo": maven,
+  // For examples/jvm-lock and the benchmarks.
+  "the distribution's Curator": [
     ...javaClient,
     ["javac", "default-jdk-headless"],
     ["/usr/share/java/curator-recipes.jar", "libcurator-recipes-java"],
@@ -47,6 +58,7 @@ export async function installPeers() {
   /** @type {readonly Need[]} */
   const needs = [...new Set(Object.values(peers).flat())];
   await ifPossible(install(needs, "Some of the clients the interop tests run are missing"));
+  await ifPossible(downloadJavaPeers());
   await ifPossible(installTestTools());
   await ifPossible(installBrowser());
 }

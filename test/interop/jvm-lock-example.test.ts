@@ -4,7 +4,7 @@ import { ownChroot, printed } from "../examples/support.ts";
 import { contendersAt } from "../support/lock-queue.ts";
 import { missing } from "./support/peers.ts";
 
-test.skipIf(missing("Apache Curator") !== undefined)(
+test.skipIf(missing("the distribution's Curator") !== undefined)(
   "the example in which a JVM and Node.js share a lock loses no withdrawal",
   async () => {
     const { servers, client } = await ownChroot();

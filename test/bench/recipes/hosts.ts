@@ -60,7 +60,10 @@ const starts: Readonly<Record<LibraryName, () => Promise<Host<LibraryName>>>> = 
   pg: () => otherLocksHost("pg"),
 };
 
-const packaged: Readonly<Partial<Record<LibraryName, InteropName>>> = { curator: "Apache Curator", kazoo: "kazoo" };
+const packaged: Readonly<Partial<Record<LibraryName, InteropName>>> = {
+  curator: "the distribution's Curator",
+  kazoo: "kazoo",
+};
 
 export interface Hosts extends AsyncDisposable {
   readonly all: readonly Host<LibraryName>[];

@@ -12,7 +12,7 @@ interface Reply {
   readonly error?: string;
 }
 
-/** A process that runs another client's recipes on command: see java/Peer.java and python/peer.py. */
+/** A process that runs another client's recipes on command: see java/common/Peer.java and python/peer.py. */
 export class Actors implements AsyncDisposable {
   readonly #process: PeerProcess;
   readonly #calls = new Map<number, Call>();

@@ -4,16 +4,15 @@ import { access, mkdir, mkdtemp, readdir, readFile, rename, rm } from "node:fs/p
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
+import { javaSources, mavenClassPath } from "../../../scripts/environment/maven.mjs";
 import { Actors } from "./actors.ts";
 import { PeerProcess } from "./peer-process.ts";
 
 const jars = "/usr/share/java";
-const sources = fileURLToPath(new URL("../java/", import.meta.url));
 const cache = fileURLToPath(new URL("../../../node_modules/.cache/quorate-interop/", import.meta.url));
 
 /** The manifests of the system's jars name all dependencies except a logger. */
 const zookeeperJars = classPath("zookeeper", "slf4j-simple");
-const curatorJars = classPath("curator-recipes", "curator-x-discovery", "slf4j-simple");
 
 /** Options for a small JVM that starts quickly. SASL is off, because it would cause DNS lookups of the servers. */
 const jvmOptions = [
@@ -34,22 +33,35 @@ export function startZooKeeperMain(args: readonly string[]): PeerProcess {
   return new PeerProcess("sh", ["-c", 'exec "$@" 2>&1', "sh", ...command]);
 }
 
-/** Compiles java/*.java if necessary, and starts the Curator peer. */
-export async function startCurator(): Promise<Actors> {
-  const classes = await compile();
-  return new Actors(new PeerProcess("java", [...jvmOptions, "-cp", `${classes}:${curatorJars}`, "Peer"]));
+export function startCurator(): Promise<Actors> {
+  return startJavaPeer("curator");
 }
 
-async function compile(): Promise<string> {
-  const files = (await readdir(sources)).sort().map((name) => join(sources, name));
-  const hash = createHash("sha256");
+/**
+ * Compiles a folder of java/ with java/common if necessary, and starts it. The folder's other files are its resources.
+ *
+ * @param options further options of the JVM
+ */
+export async function startJavaPeer(peer: string, options: readonly string[] = []): Promise<Actors> {
+  const dependencies = await mavenClassPath(peer);
+  const path = [await compile(peer, dependencies), join(javaSources, peer), dependencies].join(":");
+  return new Actors(new PeerProcess("java", [...jvmOptions, ...options, "-cp", path, "Peer"]));
+}
+
+async function compile(peer: string, dependencies: string): Promise<string> {
+  const files = (await readdir(javaSources, { recursive: true }))
+    .filter((name) => name.endsWith(".java") && (name.startsWith("common/") || name.startsWith(`${peer}/`)))
+    .sort()
+    .map((name) => join(javaSources, name));
+  const hash = createHash("sha256").update(dependencies);
   for (const file of files) hash.update(await readFile(file));
   const classes = join(cache, hash.digest("hex").slice(0, 16));
   if (await exists(classes)) return classes;
   await mkdir(cache, { recursive: true });
   const fresh = await mkdtemp(join(cache, "javac-"));
   try {
-    await promisify(execFile)("javac", ["-proc:none", "-d", fresh, "-cp", curatorJars, ...files]);
+    const options = ["-proc:none", "-parameters", "-encoding", "UTF-8"];
+    await promisify(execFile)("javac", [...options, "-d", fresh, "-cp", dependencies, ...files]);
     await rename(fresh, classes).catch(async (error: unknown) => {
       // Another test file compiled the classes concurrently, and finished first.
       if (!(await exists(classes))) throw error;

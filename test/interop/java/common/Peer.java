@@ -15,7 +15,7 @@ import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
 
 /**
- * Runs commands on Curator's recipes, one JSON object per line: {"id":1,"actor":"a","command":"mutex.acquire","args":["/lock","1000"]} is
+ * Runs commands on a peer's Actor, one JSON object per line: {"id":1,"actor":"a","command":"mutex.acquire","args":["/lock","1000"]} is
  * acknowledged with {"id":1,"result":true} or {"id":1,"error":"..."}. Each actor is a thread with a session of its own, so several of them can
  * contend within one JVM. The end of the input ends every session and the process.
  */
@@ -27,6 +27,8 @@ public final class Peer {
     private record Worker(ExecutorService thread, Actor actor) {}
 
     public static void main(String[] arguments) throws Exception {
+        // Logs must not get between the responses.
+        System.setOut(System.err);
         Map<String, Worker> workers = new LinkedHashMap<>();
         BufferedReader input = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
         for (String line = input.readLine(); line != null; line = input.readLine()) {
