@@ -395,6 +395,8 @@ export interface ConfigVersion {
   readonly format?: ConfigFormat;
   /** The npm package that validating `format` requires, if it is not installed. */
   readonly missingPackage?: string;
+  /** Only on the newest version: the znode looks like a nested Spring property, and has no history. */
+  readonly springEntry?: true;
 }
 
 export type ConfigFormat = "json" | "yaml" | "toml" | "properties" | "text";
@@ -405,6 +407,8 @@ export interface ConfigValidation {
   readonly format?: ConfigFormat | undefined;
   /** Validates the text and writes nothing. */
   readonly dryRun?: boolean | undefined;
+  /** An edit starts no history if the znode is a `springEntry`. Default false. */
+  readonly protectSpring?: boolean | undefined;
 }
 
 /** A version of a configuration. With `mzxid`, a recreated znode that has the same version does not match. */

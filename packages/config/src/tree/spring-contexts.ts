@@ -7,8 +7,8 @@ export interface SpringCloudSettings {
    * How the Spring applications load their configuration. With `"import"` (`spring.config.import` in
    * `application.properties` or `application.yml`), the shared context of a profile overrides the application's context
    * without a profile. With `"bootstrap"`, it is the reverse. That order also fits an import in `SPRING_CONFIG_IMPORT`,
-   * an argument or a system property; pass `profiles: ["default"]` then if no profile is active. Default: the order of
-   * `"bootstrap"`, with a warning if `"import"` would give another value.
+   * an argument, a system property or a profile's file; pass `profiles: ["default"]` then if no profile is active.
+   * Default: the order of `"bootstrap"`, with a warning if `"import"` would give another value.
    */
   readonly mode?: "import" | "bootstrap" | undefined;
   /** The application's name: `spring.application.name`. Default: only the shared context is read. */

@@ -36,6 +36,7 @@ export function ConfigEditor({ path, newest, close, done }: EditorProps): JSX.El
   const before = prettyPrint(base.text).replace(/\r\n?/g, "\n");
   const text = useSignal(before);
   const format = useSignal<ConfigFormat | undefined>(undefined);
+  const isKept = useSignal(false);
   const problem = useSignal("");
   const isValidating = useSignal(false);
   const area = useRef<HTMLTextAreaElement>(null);
@@ -69,7 +70,7 @@ export function ConfigEditor({ path, newest, close, done }: EditorProps): JSX.El
         </>
       ),
       verb: "Save",
-      change: { ...change, text: inLayoutOf(base.text, typed) },
+      change: { ...change, text: inLayoutOf(base.text, typed), protectSpring: !isKept.value },
       outcome: `Saved a new version of ${path}.`,
       done: () => {
         close();
@@ -123,6 +124,12 @@ export function ConfigEditor({ path, newest, close, done }: EditorProps): JSX.El
         </p>
       )}
       {warning !== undefined && <p class="muted">{warning}</p>}
+      {newest.springEntry && (
+        <label>
+          <input type="checkbox" checked={isKept.value} onChange={() => (isKept.value = !isKept.value)} /> Keep a
+          history for rollbacks. Spring would read it as properties, and can then fail to start.
+        </label>
+      )}
       {escapeText(text.value) !== text.value && (
         <p class="trouble">The text has control or bidirectional characters, which the editor does not show.</p>
       )}

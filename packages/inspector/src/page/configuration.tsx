@@ -42,8 +42,8 @@ export function Configuration(): JSX.Element {
 }
 
 function History({ config }: { readonly config: ConfigItem }): JSX.Element {
-  const { path, version, changedMs } = config;
-  const { value, failure } = useLoaded(`${path} ${version} ${changedMs}`, () => server.versions(path));
+  const { path, version, changedMs, earlier } = config;
+  const { value, failure } = useLoaded(`${path} ${version} ${changedMs} ${earlier}`, () => server.versions(path));
   const chosen = useSignal<string | undefined>(undefined);
   const isEdited = useSignal(false);
   const versions = value.value ?? [];

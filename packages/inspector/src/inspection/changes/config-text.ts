@@ -4,6 +4,7 @@ import { historyPathOf, invalidArgument, joinPath } from "@quorate/core/internal
 import { type CallOptions, withDeadline } from "@quorate/core/recipe";
 import type { ConfigValidation, ConfigVersion } from "../../view.ts";
 import { configFormats, formatOfName, formatsOfText, storedFormats } from "../formats/detect-format.ts";
+import { springEntryAt } from "../formats/spring-entry.ts";
 import { parseProblem, type TextProblem, writeProblem } from "../formats/validate.ts";
 import type { ZnodeTree } from "../layouts/layout.ts";
 import { ChangeRefusedError } from "./change-refused-error.ts";
@@ -31,6 +32,7 @@ export function versionsOf(target: ConfigTarget, options: CallOptions): Promise<
   return withConfig("history", target, options, async (config, inner) => {
     const versions = await config.history(inner);
     const detected = await detectedFormat(target.path, config.value);
+    const springEntry = await springEntryAt(target.client, target.path, config.value, inner);
     let remaining = maxTotalLength;
     return versions.map(({ version, mzxid, time, author, value }, index) => {
       const text = (value ?? "").slice(0, Math.max(0, Math.min(maxLength, remaining)));
@@ -43,6 +45,7 @@ export function versionsOf(target: ConfigTarget, options: CallOptions): Promise<
         text,
         ...(text.length !== value?.length && { truncated: true }),
         ...(index === 0 && detected),
+        ...(index === 0 && springEntry && { springEntry: true }),
       };
     });
   });
@@ -70,7 +73,7 @@ export async function edit(
   version: number | ExpectedVersion,
   options: CallOptions,
 ): Promise<void> {
-  const { tree, path } = target;
+  const { client, tree, path, validation } = target;
   if ((tree.get(path)?.stat.ephemeralOwner ?? 0n) !== 0n) {
     throw new ChangeRefusedError(`cannot edit ${path}: it is an ephemeral znode, not a configuration`, {
       op: "edit",
@@ -79,7 +82,10 @@ export async function edit(
   }
   return withConfig("edit", target, options, async (config, inner) => {
     await assertValid("edit", target, config.value, text);
-    if (!target.validation?.dryRun) await config.set(text, { version, ...inner });
+    if (validation?.dryRun) return;
+    const isBare = validation?.protectSpring === true && (await springEntryAt(client, path, config.value, inner));
+    await using bare = isBare ? await ConfigWatcher.open(client, path, { codec: "text", default: "", ...inner }) : null;
+    await (bare ?? config).set(text, { version, ...inner });
   });
 }
 

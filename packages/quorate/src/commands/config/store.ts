@@ -1,14 +1,16 @@
 import { gzipSync } from "node:zlib";
-import { type Codec, type ConfigVersion, ConfigWatcher } from "@quorate/config";
+import { type Codec, type ConfigVersion, ConfigWatcher, type SetOptions } from "@quorate/config";
 import { type Client, NoNodeError } from "@quorate/core";
 import { decompress, historyPathOf, utf8 } from "@quorate/core/internal";
-import { type ConfigFormat, configFormats } from "@quorate/inspector/parts";
+import { type ConfigFormat, configFormats, springEntryAt } from "@quorate/inspector/parts";
 import { type Command, Option } from "commander";
+import { awaitWrite, type Connected } from "../../cli/command.ts";
 import { parseCount } from "../../cli/option-values.ts";
 import type { Output } from "../../cli/output.ts";
-import { safeText } from "../../cli/safe-text.ts";
+import { safeLine, safeText } from "../../cli/safe-text.ts";
 import { requireStat } from "../../cli/stat.ts";
 import { defaultAuthor } from "../../cli/user.ts";
+import { quoteWord } from "../shell/words.ts";
 
 export interface ConfigOptions {
   readonly format?: ConfigFormat;
@@ -46,6 +48,24 @@ export function openConfig(
   const codec = textCodec(isLenient);
   const missing = fallback === undefined ? {} : { default: fallback };
   return ConfigWatcher.open(client, path, { codec, history: { keep: keep ?? "stored" }, author, signal, ...missing });
+}
+
+/** Writes a new version. Spring never starts with a history among its log levels, so only `--keep` starts one there. */
+export async function writeConfig(
+  { client, out, signal }: Connected,
+  watcher: ConfigWatcher<string>,
+  text: string,
+  { keep, version }: ConfigOptions & SetOptions,
+): Promise<ConfigVersion<string>> {
+  const [{ path }, codec] = [watcher, textCodec(true)];
+  const entry = await springEntryAt(client, path, text, { signal });
+  const isBare = entry === "log-level" && keep === undefined;
+  await using bare = isBare ? await ConfigWatcher.open(client, path, { codec, default: "", signal }) : null;
+  const written = await awaitWrite((bare ?? watcher).set(text, { signal, version }), "whether it was written");
+  const repair = `use 'quorate set' instead, and run: quorate delete ${safeLine(quoteWord(historyPathOf(path)))} --recursive`;
+  if (isBare) out.note("kept no history, because Spring cannot start with one next to a log level; --keep starts one");
+  else if (entry) out.warn(`the new history can keep Spring from starting; if Spring reads this znode, ${repair}`);
+  return written;
 }
 
 /** A history outlives its znode. @throws NoNodeError if neither exists */

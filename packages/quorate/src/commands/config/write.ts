@@ -15,7 +15,7 @@ import { safeLine } from "../../cli/safe-text.ts";
 import { spawnEditor } from "../../cli/spawn.ts";
 import { finishWrite, reportingIds } from "./rollout.ts";
 import { loadSchema } from "./schema.ts";
-import { addConfigOptions, type ConfigOptions, openConfig, requireConfigOrHistory } from "./store.ts";
+import { addConfigOptions, type ConfigOptions, openConfig, requireConfigOrHistory, writeConfig } from "./store.ts";
 import { assertWritable, detectFormat, fallbackFormat, restoringWrite } from "./validation.ts";
 
 type WriteOptions = ConfigOptions & { readonly schema?: string };
@@ -71,7 +71,7 @@ export function setConfig(): Command {
   return setAction<[string, string?], Options>(command, async (run, [path, argument], options) => {
     const { out, signal } = run;
     const assertValid = await loadSchema(options.schema, run);
-    const { file, version, format } = options;
+    const { file, format } = options;
     const data = await inputData(out, argument, file === undefined ? {} : { file });
     const text = decodeText(Buffer.from(data ?? ""), "the text");
     const extension = formatOfName(file ?? "");
@@ -103,7 +103,7 @@ export function setConfig(): Command {
       if (options.ifChanged === true && current.source === "server" && current.value === text)
         return await finishWrite(connected, command, watcher, current, { text: "unchanged" });
       const ids = await reportingIds(connected, command, path);
-      const written = await awaitWrite(watcher.set(text, { signal, version }), "whether it was written");
+      const written = await writeConfig(connected, watcher, text, options);
       await finishWrite(connected, command, watcher, written, { ids, isCreated: written.version === 0 });
     });
   });
@@ -157,7 +157,7 @@ export function editConfig(): Command {
         await assertWritable(out, write);
         await assertValid?.(write, "the text");
         ids = await reportingIds(run, command, path);
-        written = await awaitWrite(watcher.set(text, { version, signal }), "whether it was written");
+        written = await writeConfig(run, watcher, text, { ...options, version });
       }
       await file.remove().catch(() => out.warn(`could not delete ${file.path}`));
     } catch (error) {
