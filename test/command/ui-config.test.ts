@@ -20,6 +20,8 @@ describe.skipIf(!hasChromium)("the configuration view in Chromium", () => {
     }
     const texts = { yaml: "name: shop\r\nlimit: 1\r\n", json: '{"limit":1}', broken: "limit: [1\n" };
     for (const [name, text] of Object.entries(texts)) await client.create(`${path}/${name}`, text);
+    await client.create(`${path}/orders/features/beta`, "false", { parents: true });
+    await client.create(`${path}/prod/eu/orders`, "limit: 1", { parents: true });
     await client.sync(path, { quorum: true });
     ui = await scene.open(["--allow-changes", "--path", path]);
     await ui.open("Configuration");
@@ -83,6 +85,35 @@ describe.skipIf(!hasChromium)("the configuration view in Chromium", () => {
     await ui.page.getByRole("combobox", { name: "Format" }).selectOption("text");
     await ui.confirm("Save…", "Save");
     expect(await textOf("json")).toBe("no limit");
+  });
+
+  test("starts the history of a nested single value only on request", async () => {
+    const [name, history] = ["orders/features/beta", `${path}/orders/features/.history`];
+    const box = ui.page.getByRole("checkbox", { name: "Keep a history" });
+    const versions = ui.page.getByRole("list", { name: "Versions" });
+    await (await edit(name)).fill("true");
+    await ui.confirm("Save…", "Save");
+    expect([await textOf(name), await client.exists(history)]).toEqual(["true", undefined]);
+
+    await versions.getByText("1", { exact: true }).waitFor();
+    await (await edit(name)).fill("false");
+    await box.check();
+    await ui.confirm("Save…", "Save");
+    expect([await textOf(name), await client.children(history)]).toEqual(["false", ["beta"]]);
+
+    await versions.getByText("2", { exact: true }).waitFor();
+    await (await edit(name)).waitFor();
+    expect(await box.count()).toBe(0);
+    await client.delete(history, { recursive: true });
+    await box.waitFor();
+    await ui.page.getByRole("button", { name: "Cancel" }).click();
+  });
+
+  test("starts the history of a nested document without asking", async () => {
+    await (await edit("prod/eu/orders")).fill("limit: 2");
+    await ui.confirm("Save…", "Save");
+    expect(await textOf("prod/eu/orders")).toBe("limit: 2");
+    expect(await client.children(`${path}/prod/eu/.history`)).toEqual(["orders"]);
   });
 
   test("repairs a value that is already broken", async () => {

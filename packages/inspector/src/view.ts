@@ -407,7 +407,7 @@ export interface ConfigValidation {
   readonly format?: ConfigFormat | undefined;
   /** Validates the text and writes nothing. */
   readonly dryRun?: boolean | undefined;
-  /** An edit starts no history if the znode is a `springEntry`. Default false. */
+  /** For an edit of a `springEntry`: starts no history, but continues an existing one. Default false. */
   readonly protectSpring?: boolean | undefined;
 }
 

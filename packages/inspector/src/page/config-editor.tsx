@@ -70,7 +70,7 @@ export function ConfigEditor({ path, newest, close, done }: EditorProps): JSX.El
         </>
       ),
       verb: "Save",
-      change: { ...change, text: inLayoutOf(base.text, typed), protectSpring: !isKept.value },
+      change: { ...change, text: inLayoutOf(base.text, typed), protectSpring: newest.springEntry && !isKept.value },
       outcome: `Saved a new version of ${path}.`,
       done: () => {
         close();

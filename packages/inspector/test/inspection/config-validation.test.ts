@@ -98,3 +98,15 @@ test("describeJsonError() finds a position exactly if JSON.parse() fails, for ev
     }
   }
 });
+
+test("edit-config with protectSpring starts no history, but continues one that another edit started", async () => {
+  const [path, history] = ["/config/orders/logging/level/root", "/config/orders/logging/level/.history"];
+  await client.create(path, "INFO", { parents: true });
+  await inspection.change({ do: "edit-config", path, text: "WARN", version: 0, protectSpring: true });
+  expect([await textAt(path), await client.exists(history)]).toEqual(["WARN", undefined]);
+  await inspection.change({ do: "edit-config", path, text: "DEBUG", version: 1 });
+  await inspection.change({ do: "edit-config", path, text: "ERROR", version: 2, protectSpring: true });
+  expect(await client.children(`${history}/root`)).toHaveLength(3);
+  await inspection.change({ do: "roll-back-config", path, version: 1 });
+  expect(await textAt(path)).toBe("WARN");
+});

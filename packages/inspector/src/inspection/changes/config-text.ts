@@ -73,7 +73,7 @@ export async function edit(
   version: number | ExpectedVersion,
   options: CallOptions,
 ): Promise<void> {
-  const { client, tree, path, validation } = target;
+  const { tree, path } = target;
   if ((tree.get(path)?.stat.ephemeralOwner ?? 0n) !== 0n) {
     throw new ChangeRefusedError(`cannot edit ${path}: it is an ephemeral znode, not a configuration`, {
       op: "edit",
@@ -82,10 +82,7 @@ export async function edit(
   }
   return withConfig("edit", target, options, async (config, inner) => {
     await assertValid("edit", target, config.value, text);
-    if (validation?.dryRun) return;
-    const isBare = validation?.protectSpring === true && (await springEntryAt(client, path, config.value, inner));
-    await using bare = isBare ? await ConfigWatcher.open(client, path, { codec: "text", default: "", ...inner }) : null;
-    await (bare ?? config).set(text, { version, ...inner });
+    if (!target.validation?.dryRun) await config.set(text, { version, ...inner });
   });
 }
 
@@ -127,7 +124,9 @@ function withConfig<T>(
     }
     // A write is validated against the stored text and the history, which a lagging server may not have yet.
     if (op !== "history" && !validation?.dryRun) await client.sync(path, { ...inner, quorum: true });
-    const history = { keep: "stored" } as const;
+    // The caller has seen a single value, but its history may have been started since.
+    const isProtected = op === "edit" && validation?.protectSpring && (await springEntryAt(client, path, "", inner));
+    const history = isProtected ? undefined : ({ keep: "stored" } as const);
     // A deleted configuration can be restored from its history.
     const configOptions = { codec: "text", history, author, default: "", ...inner } as const;
     await using config = await ConfigWatcher.open(client, path, configOptions);

@@ -137,12 +137,18 @@ async function awaitInstances(
   }
 }
 
-/** The command that restores `text`, with the servers and identity of this command. */
+/** The command that restores `text`. */
 async function rollbackLine(command: Command, path: string, stored: string, to: number, text: string): Promise<string> {
-  const words = [...(enclosingShell.getStore() ? [] : ["quorate"]), "config", "rollback", path, String(to)];
+  const words = ["config", "rollback", path, String(to)];
   const format = detectFormat(path, text);
   if (await writeProblem(await restoringWrite(path, stored, text)))
     words.push("--format", (await parseProblem(text, format)) ? "text" : format);
+  return commandLine(command, words);
+}
+
+/** A line for the user to run next, with the servers and identity of this command. */
+export function commandLine(command: Command, args: readonly string[]): string {
+  const words = [...(enclosingShell.getStore() ? [] : ["quorate"]), ...args];
   for (const option of commonOptions) {
     const value: unknown = command.getOptionValue(option.attributeName());
     if (command.getOptionValueSource(option.attributeName()) !== "cli" || typeof value === "number") continue;

@@ -1,16 +1,14 @@
 import { gzipSync } from "node:zlib";
-import { type Codec, type ConfigVersion, ConfigWatcher, type SetOptions } from "@quorate/config";
+import { type Codec, type ConfigVersion, ConfigWatcher } from "@quorate/config";
 import { type Client, NoNodeError } from "@quorate/core";
 import { decompress, historyPathOf, utf8 } from "@quorate/core/internal";
-import { type ConfigFormat, configFormats, springEntryAt } from "@quorate/inspector/parts";
+import { type ConfigFormat, configFormats, type SpringEntry } from "@quorate/inspector/parts";
 import { type Command, Option } from "commander";
-import { awaitWrite, type Connected } from "../../cli/command.ts";
 import { parseCount } from "../../cli/option-values.ts";
 import type { Output } from "../../cli/output.ts";
-import { safeLine, safeText } from "../../cli/safe-text.ts";
+import { safeText } from "../../cli/safe-text.ts";
 import { requireStat } from "../../cli/stat.ts";
 import { defaultAuthor } from "../../cli/user.ts";
-import { quoteWord } from "../shell/words.ts";
 
 export interface ConfigOptions {
   readonly format?: ConfigFormat;
@@ -36,6 +34,8 @@ interface OpenOptions {
   readonly fallback?: string;
   /** Accept stored data that is not text, for commands that replace it. */
   readonly isLenient?: boolean;
+  /** Spring cannot start with a history among its log levels, so only `--keep` starts one there. */
+  readonly entry?: SpringEntry;
 }
 
 /** Opens a configuration as text, with its history. */
@@ -43,29 +43,12 @@ export function openConfig(
   client: Client,
   path: string,
   { keep, author }: Partial<ConfigOptions>,
-  { signal, fallback, isLenient = false }: OpenOptions,
+  { signal, fallback, isLenient = false, entry }: OpenOptions,
 ): Promise<ConfigWatcher<string>> {
   const codec = textCodec(isLenient);
   const missing = fallback === undefined ? {} : { default: fallback };
-  return ConfigWatcher.open(client, path, { codec, history: { keep: keep ?? "stored" }, author, signal, ...missing });
-}
-
-/** Writes a new version. Spring never starts with a history among its log levels, so only `--keep` starts one there. */
-export async function writeConfig(
-  { client, out, signal }: Connected,
-  watcher: ConfigWatcher<string>,
-  text: string,
-  { keep, version }: ConfigOptions & SetOptions,
-): Promise<ConfigVersion<string>> {
-  const [{ path }, codec] = [watcher, textCodec(true)];
-  const entry = await springEntryAt(client, path, text, { signal });
-  const isBare = entry === "log-level" && keep === undefined;
-  await using bare = isBare ? await ConfigWatcher.open(client, path, { codec, default: "", signal }) : null;
-  const written = await awaitWrite((bare ?? watcher).set(text, { signal, version }), "whether it was written");
-  const repair = `use 'quorate set' instead, and run: quorate delete ${safeLine(quoteWord(historyPathOf(path)))} --recursive`;
-  if (isBare) out.note("kept no history, because Spring cannot start with one next to a log level; --keep starts one");
-  else if (entry) out.warn(`the new history can keep Spring from starting; if Spring reads this znode, ${repair}`);
-  return written;
+  const history = entry === "log-level" && keep === undefined ? undefined : ({ keep: keep ?? "stored" } as const);
+  return ConfigWatcher.open(client, path, { codec, history, author, signal, ...missing });
 }
 
 /** A history outlives its znode. @throws NoNodeError if neither exists */

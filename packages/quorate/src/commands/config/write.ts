@@ -2,7 +2,8 @@ import { createReadStream, existsSync } from "node:fs";
 import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
-import { formatOfName, formatOfWrite } from "@quorate/inspector/parts";
+import { historyPathOf } from "@quorate/core/internal";
+import { formatOfName, formatOfWrite, type SpringEntry, springEntryAt } from "@quorate/inspector/parts";
 import { type Command, Option } from "commander";
 import { awaitWrite, runConnected, serverCommand, setAction, setConnectedAction } from "../../cli/command.ts";
 import type { ConnectionOptions } from "../../cli/connection.ts";
@@ -10,12 +11,13 @@ import { CommandError, ExitStatus, UsageError } from "../../cli/exit-status.ts";
 import { inputData, readUpTo } from "../../cli/input.ts";
 import { decodeText } from "../../cli/input-text.ts";
 import { parseCount, parseDuration } from "../../cli/option-values.ts";
+import type { Output } from "../../cli/output.ts";
 import { checkRecipePath } from "../../cli/recipe-path.ts";
 import { safeLine } from "../../cli/safe-text.ts";
 import { spawnEditor } from "../../cli/spawn.ts";
-import { finishWrite, reportingIds } from "./rollout.ts";
+import { commandLine, finishWrite, reportingIds } from "./rollout.ts";
 import { loadSchema } from "./schema.ts";
-import { addConfigOptions, type ConfigOptions, openConfig, requireConfigOrHistory, writeConfig } from "./store.ts";
+import { addConfigOptions, type ConfigOptions, openConfig, requireConfigOrHistory } from "./store.ts";
 import { assertWritable, detectFormat, fallbackFormat, restoringWrite } from "./validation.ts";
 
 type WriteOptions = ConfigOptions & { readonly schema?: string };
@@ -71,7 +73,7 @@ export function setConfig(): Command {
   return setAction<[string, string?], Options>(command, async (run, [path, argument], options) => {
     const { out, signal } = run;
     const assertValid = await loadSchema(options.schema, run);
-    const { file, format } = options;
+    const { file, version, format } = options;
     const data = await inputData(out, argument, file === undefined ? {} : { file });
     const text = decodeText(Buffer.from(data ?? ""), "the text");
     const extension = formatOfName(file ?? "");
@@ -96,17 +98,29 @@ export function setConfig(): Command {
     await runConnected(run, options, async (connected) => {
       const { client } = connected;
       await checkRecipePath(client, path, "config", { signal });
-      await using watcher = await openConfig(client, path, options, { signal, fallback: "", isLenient: true });
+      const entry = await springEntryAt(client, path, text, { signal });
+      await using watcher = await openConfig(client, path, options, { signal, fallback: "", isLenient: true, entry });
       await validate(watcher.value);
       // checkRecipePath() has synced with the quorum, so this is not the old version of a lagging server.
       const current = watcher.version;
       if (options.ifChanged === true && current.source === "server" && current.value === text)
         return await finishWrite(connected, command, watcher, current, { text: "unchanged" });
       const ids = await reportingIds(connected, command, path);
-      const written = await writeConfig(connected, watcher, text, options);
+      const written = await awaitWrite(watcher.set(text, { signal, version }), "whether it was written");
+      reportSpringEntry(out, command, path, entry);
       await finishWrite(connected, command, watcher, written, { ids, isCreated: written.version === 0 });
     });
   });
+}
+
+/** Says that a write started no history, or how to delete the history that it started. */
+function reportSpringEntry(out: Output, command: Command, path: string, entry: SpringEntry): void {
+  if (entry === "log-level" && command.getOptionValue("keep") === undefined) {
+    if (!out.isJson) out.note("kept no history, because Spring cannot start with one here; --keep starts one");
+  } else if (entry !== undefined) {
+    const repair = safeLine(commandLine(command, ["delete", historyPathOf(path), "--recursive"]));
+    out.warn(`the new history can keep Spring from starting; with Spring, use 'quorate set', and run: ${repair}`);
+  }
 }
 
 function isFileName(text: string, write: Parameters<typeof formatOfWrite>[0]): boolean {
@@ -138,8 +152,9 @@ export function editConfig(): Command {
     const { client, out, signal } = run;
     const assertValid = await loadSchema(options.schema, run);
     await checkRecipePath(client, path, "config", { signal });
-    decodeText((await client.get(path, { signal })).data ?? new Uint8Array(), "the text");
-    await using watcher = await openConfig(client, path, options, { signal, fallback: "", isLenient: true });
+    const stored = decodeText((await client.get(path, { signal })).data ?? new Uint8Array(), "the text");
+    const entry = await springEntryAt(client, path, stored, { signal });
+    await using watcher = await openConfig(client, path, options, { signal, fallback: "", isLenient: true, entry });
     // The znode may be recreated while the editor is open, so its version number alone is not enough.
     const { version } = watcher;
     const before = version.value;
@@ -157,7 +172,8 @@ export function editConfig(): Command {
         await assertWritable(out, write);
         await assertValid?.(write, "the text");
         ids = await reportingIds(run, command, path);
-        written = await writeConfig(run, watcher, text, { ...options, version });
+        written = await awaitWrite(watcher.set(text, { version, signal }), "whether it was written");
+        reportSpringEntry(out, command, path, entry);
       }
       await file.remove().catch(() => out.warn(`could not delete ${file.path}`));
     } catch (error) {

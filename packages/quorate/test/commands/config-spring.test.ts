@@ -1,0 +1,100 @@
+import { execFileSync } from "node:child_process";
+import type { Client } from "@quorate/core";
+import { historyPathOf, parentPath } from "@quorate/core/internal";
+import type { EmbeddedServer } from "@quorate/testing";
+import { afterEach, expect, test, vi } from "vitest";
+import { skipWithout } from "../../../../test/support/platform.ts";
+import { useClient } from "../../../../test/support/use-server.ts";
+import { type Called, call } from "../support/call.ts";
+
+let server: EmbeddedServer;
+let client: Client;
+let count = 0;
+
+useClient((scene) => {
+  ({ server, client } = scene);
+});
+
+afterEach(() => {
+  vi.unstubAllEnvs();
+});
+
+const config = (...args: readonly string[]): Promise<Called> => call(["config", ...args, "--format=text"], server);
+const textOf = async (path: string): Promise<string> => Buffer.from((await client.get(path)).data ?? []).toString();
+const note = expect.stringMatching(/^kept no history.*--keep/);
+const warning = expect.stringMatching(/^warning: .*Spring.*quorate delete/);
+
+async function stored(key: string, text = "INFO"): Promise<string> {
+  const path = `/config/app${count++}/${key}`;
+  await client.create(path, text, { parents: true });
+  return path;
+}
+
+test.each(["logging/level/root", "logging.level/com.acme", "logging/level/io/netty", "logging/level/org.a.properties"])(
+  "config set starts no history for the log level %s",
+  async (key) => {
+    const path = await stored(key);
+    expect(await config("set", path, "WARN")).toMatchObject({ status: 0, stderr: note });
+    expect(await textOf(path)).toBe("WARN");
+    expect(await client.children(parentPath(path))).not.toContain(".history");
+  },
+);
+
+test.each(["--quiet", "--json"])("config set %s silently creates a log level in a chroot", async (flag) => {
+  const root = await stored("logging");
+  const called = await config("set", "/level/root", "WARN", flag, "--connect", `${server.connectString}${root}`);
+  expect(called).toMatchObject({ status: 0, stderr: "" });
+  expect(await client.children(`${root}/level`)).toEqual(["root"]);
+});
+
+test("config set does not write a log level that has another version than --version", async () => {
+  const path = await stored("logging/level/root");
+  expect([(await config("set", path, "WARN", "--version=1")).status, await textOf(path)]).toEqual([4, "INFO"]);
+});
+
+test.each([
+  ["starts no history for", "logging/level/root", note, ["root"]],
+  ["warns of the new history of", "db/mode", warning, [".history", "mode"]],
+])("config edit %s %s", async (_result, key, stderr, children) => {
+  skipWithout("POSIX commands");
+  const path = await stored(key);
+  vi.stubEnv("VISUAL", "printf WARN >");
+  expect(await config("edit", path)).toMatchObject({ status: 0, stderr });
+  expect([await textOf(path), (await client.children(parentPath(path))).toSorted()]).toEqual(["WARN", children]);
+});
+
+test.each([
+  ["db/mode", []],
+  ["logging/level/http", []],
+  ["logging/level/root", ["--keep=5"]],
+])("config set %s %j warns once, and keeps a history for a rollback", async (key, flags) => {
+  const path = await stored(key);
+  expect(await config("set", path, "WARN", ...flags)).toMatchObject({ status: 0, stderr: warning });
+  expect(await config("set", path, "DEBUG")).toMatchObject({ status: 0, stderr: "" });
+  expect(await client.children(historyPathOf(path))).toHaveLength(3);
+  expect([(await config("rollback", path, "0")).status, await textOf(path)]).toEqual([0, "INFO"]);
+});
+
+test.each([
+  ["logging.level.root", "WARN"],
+  ["logging/level/root", '{"a":1}'],
+  ["eu/banner", "two\nlines"],
+])("config set %s %j starts a history without a warning", async (key, text) => {
+  const path = await stored(key, text);
+  expect(await config("set", path, text)).toMatchObject({ status: 0, stderr: "" });
+  expect(await client.exists(historyPathOf(path))).toBeDefined();
+});
+
+test.each(["beta", "hosts[0]", `it's "$a" {b,c}*; #\\ é`])(
+  "config set --connect prints a repair that deletes only the history of %s",
+  async (name) => {
+    skipWithout("POSIX commands");
+    const root = await stored("features");
+    await config("set", `${root}/other`, "true");
+    const { stderr } = await config("set", `/${name}`, "true", "--connect", `${server.connectString}${root}`);
+    const script = `printf '%s\\n' ${/run: quorate (.*)/.exec(stderr)?.[1]}`;
+    const words = execFileSync("sh", ["-c", script], { encoding: "utf8" }).trimEnd().split("\n");
+    expect(await call(words, server)).toMatchObject({ status: 0 });
+    expect([await client.children(`${root}/.history`), await textOf(`${root}/${name}`)]).toEqual([["other"], "true"]);
+  },
+);
