@@ -279,6 +279,21 @@ describe("TLS", async () => {
     expect(ejections).toEqual([]);
   });
 
+  test("uses TLS for an http URL if the port is also the TLS port, as Spring Cloud registers it", async () => {
+    const { port } = (await serveTls(orders, { names: [] })).address() as AddressInfo;
+    const uriSpec = "{scheme}://{address}:{port}";
+    await registry.register({ name: "orders", address: "127.0.0.1", port, sslPort: port, uriSpec });
+    const body = await viaRequest("http://orders.service/", { dispatcher: trusting() });
+    expect(await body()).toBe("orders.service");
+  });
+
+  test.for([false, true])("keeps plain text for equal ports without a uriSpec, springCloud %s", async (springCloud) => {
+    const port = await listen(createServer((_, response) => void response.end("plain")));
+    await registry.register({ name: "orders", address: "127.0.0.1", port, sslPort: port, springCloud });
+    const body = await viaRequest("http://orders.service/", { dispatcher: trusting() });
+    expect(await body()).toBe("plain");
+  });
+
   test("accepts a certificate for the registered host, also with a stream as the body", async () => {
     await serveTls(host, { at: "localhost" });
     const body = Readable.from([" 1", " 2"], { objectMode: false });
