@@ -12,11 +12,10 @@ import org.apache.curator.x.discovery.ServiceType;
 import org.apache.curator.x.discovery.UriSpec;
 import org.apache.curator.x.discovery.details.JsonInstanceSerializer;
 
-/** ServiceDiscovery with a bean as the payload, its class in the JSON, as Spring Cloud Zookeeper uses it. */
+/** ServiceDiscovery with a bean as the payload, and the bean's class in the JSON. */
 final class Beans {
     private static final ObjectMapper JSON = new ObjectMapper();
 
-    /** As org.springframework.cloud.zookeeper.discovery.ZookeeperInstance. */
     public static final class Bean {
         private String id;
         private String name;
