@@ -41,7 +41,7 @@ export function providerNodes(
   const services = isPartial ? listed.map((each) => ({ ...each, name })) : metadata && servicesOf(metadata);
   if (services === undefined) return [problemNode(entry, "the metadata of its revision is missing or invalid")];
   return services.flatMap((service) => {
-    const url = fieldsOf(service)["name"] === name ? urlOf(name, instance, service) : undefined;
+    const url = fieldsOf(service)["name"] === name ? urlOf(name, instance, service, services) : undefined;
     if (url === undefined) return [];
     const path = `${entry.path}#${encodeURIComponent(providerId(url))}`;
     return [withData({ ...entry, path }, JSON.stringify({ url, isPartial } satisfies Derived))];
@@ -90,13 +90,17 @@ function servicesOf(metadata: CachedNode): readonly unknown[] | undefined {
 }
 
 /** As in Java, a service's parameters override the instance's metadata. A drained instance stays drained. */
-function urlOf(name: string, instance: Instance, service: unknown): DubboUrl | undefined {
+function urlOf(name: string, instance: Instance, service: unknown, services: readonly unknown[]): DubboUrl | undefined {
   const { endpoints, metadata } = instance.payload;
   const { port: ownPort, params } = fieldsOf(service);
   const { protocol = "dubbo", path = name, group, version } = parametersOf(service);
-  // Instances with different ports may share a revision, so the endpoints come first.
+  // Java lists only one endpoint for each protocol, so the service's own port comes first. But in Dubbo 3.1.0,
+  // instances with different ports share a revision, which then has the ports of only one of them.
   const ports = endpoints.filter((each) => each.protocol === protocol).map((each) => each.port);
-  const port = ports.find((each) => each === ownPort) ?? ports[0] ?? (isPort(ownPort) ? ownPort : instance.port);
+  const hasEndpoint = (each: Readonly<Record<string, unknown>>) =>
+    (each["protocol"] ?? "dubbo") === protocol && ports.some((port) => port === each["port"]);
+  const isOwnRevision = ports.length === 0 || services.some((each) => hasEndpoint(fieldsOf(each)));
+  const port = isPort(ownPort) && isOwnRevision ? ownPort : (ports[0] ?? instance.port);
   if (port === undefined) return undefined;
   const parameters = {
     ...metadata,

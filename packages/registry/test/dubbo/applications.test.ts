@@ -100,6 +100,18 @@ test("discover() by application follows the mapping, revisions and drains, also 
   await eventually(() => expect(service.instances).toMatchObject([{ enabled: false }]));
 });
 
+test("discover() by application prefers a service's own port, unless the revision has another's ports", async () => {
+  const services = {
+    [`${greeter}:dubbo`]: { name: greeter, protocol: "dubbo", port: 20881 },
+    "demo.Other:dubbo": { name: "demo.Other", protocol: "dubbo", port: 20880 },
+  };
+  await put(`/dubbo/mapping/${greeter}`, "orders");
+  await put("/dubbo/metadata/orders/r1", JSON.stringify({ services }));
+  await start("orders", "a");
+  await start("orders", "b", { "dubbo.endpoints": '[{"port":20890,"protocol":"dubbo"}]' });
+  expect(addressesOf(await dubbo.discover(greeter, { by: "application" }))).toEqual(["a:20881", "b:20890"]);
+});
+
 test("discover() by application reports an instance as invalid until its metadata exists", async () => {
   const service = await dubbo.discover(greeter, { by: "application", version: "1.0.0", keepLastMs: 1000 });
   await start("orders", "a");
