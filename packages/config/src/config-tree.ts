@@ -31,8 +31,7 @@ export interface TreeOptions extends OpenOptions<CodecName | Codec> {
   /**
    * Reads the layout of Spring Cloud Zookeeper Config: values are plain text, and names such as `db.host` and
    * `hosts[0]` are nested keys. With settings, the path is Spring's root, such as `/config`, and the settings select
-   * the contexts under it. With `true`, each path is one context. Default false. Experimental: checked only against
-   * Spring's source.
+   * the contexts under it. With `true`, each path is one context. Default false.
    *
    * The znodes of a context become these values:
    *
