@@ -121,6 +121,20 @@ test.each([false, true])(
   },
 );
 
+test("set-enabled gives a Dubbo instance new metadata after each drain, even if its owner wrote in between", async () => {
+  const path = "/services/orders/i1";
+  const payload = { "@class": "org.apache.dubbo.registry.zookeeper.ZookeeperInstance", metadata: {} };
+  const entry = JSON.stringify({ name: "orders", id: "i1", address: "10.0.0.1", port: 80, payload });
+  await client.create(path, entry, { parents: true });
+  const after = async (...changes: boolean[]): Promise<string> => {
+    await client.set(path, entry);
+    for (const enabled of changes) await inspection.change({ do: "set-enabled", path, enabled });
+    return textAt(path);
+  };
+  expect(await after(true)).toBe(entry);
+  expect(new Set([entry, await after(false, true), await after(false, true)]).size).toBe(3);
+});
+
 test("an inspection of a subtree rejects reads and changes outside it", async () => {
   await client.create("/config/app", "{}", { parents: true });
   await using orders = await Inspection.open(client, { path: "/orders", allowChanges: true });

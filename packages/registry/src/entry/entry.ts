@@ -184,10 +184,11 @@ export function entryForDubbo(entry: string): string {
  * Returns the entry with `enabled` changed, for tools that drain another process's instance. All other fields are
  * preserved, including unknown ones and the digits of numbers.
  *
+ * @param zxid the znode's `mzxid`. Without it, Dubbo's running Java consumers do not return to an enabled instance.
  * @throws InvalidEntryError
  * @internal
  */
-export function entryWithEnabled(path: string, data: Uint8Array | null, enabled: boolean): string {
+export function entryWithEnabled(path: string, data: Uint8Array | null, enabled: boolean, zxid?: bigint): string {
   const stored = JSON.stringify(fieldsOf(path, data));
   // Each number passes as a marked string, because JavaScript would round a Java long, and turn 1.0 into an integer.
   let mark = "number:";
@@ -196,7 +197,7 @@ export function entryWithEnabled(path: string, data: Uint8Array | null, enabled:
     token.startsWith('"') ? token : `"${mark}${token}"`,
   );
   const { enabled: _, ...fields } = JSON.parse(marked) as Fields;
-  const payload = payloadWithStatus(fields["payload"], enabled);
+  const payload = payloadWithStatus(fields["payload"], enabled, zxid);
   const entry = JSON.stringify({ ...fields, payload, ...(!enabled && { enabled }) });
   return entry.replaceAll(new RegExp(`"${mark}([^"]+)"`, "g"), "$1");
 }

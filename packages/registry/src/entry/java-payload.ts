@@ -23,6 +23,9 @@ const statusKey = "instance_status";
 /** Dubbo's payload class, with the same fields as Spring Cloud's. */
 const dubboClass = "org.apache.dubbo.registry.zookeeper.ZookeeperInstance";
 
+/** The key of a Dubbo instance's metadata that identifies the last drain that an operator has ended. */
+const lastDrainKey = "quorate.last-drain";
+
 /** The field of a Dubbo payload that holds the stored payload of an instance that is not a Dubbo provider. */
 const wrappedKey = "quorate.payload";
 
@@ -88,17 +91,20 @@ export function isOutOfService(payload: unknown): boolean {
 }
 
 /** Sets the status in a stored Spring Cloud or Dubbo payload. Other payloads are returned unchanged. */
-export function payloadWithStatus(payload: unknown, enabled: boolean): unknown {
+export function payloadWithStatus(payload: unknown, enabled: boolean, zxid?: bigint): unknown {
   const fields = fieldsOf(payload);
-  if (fields?.[classKey] === dubboClass) return dubboStatusSet(fields, enabled);
+  if (fields?.[classKey] === dubboClass) return dubboStatusSet(fields, enabled, zxid);
   if (fields?.[classKey] !== springClass || isOutOfService(payload) !== enabled) return payload;
   return statusSet(fields, enabled ? "UP" : "OUT_OF_SERVICE");
 }
 
 /** Dubbo ignores Curator's `enabled` field, and reads two keys of `metadata` instead. */
-function dubboStatusSet(payload: Fields, enabled: boolean): Fields {
+function dubboStatusSet(payload: Fields, enabled: boolean, zxid?: bigint): Fields {
   const { enabled: _enabled, disabled: _disabled, ...metadata } = fieldsOf(payload["metadata"]) ?? {};
-  return { ...payload, metadata: enabled ? metadata : { ...metadata, enabled: "false" } };
+  if (!enabled) return { ...payload, metadata: { ...metadata, enabled: "false" } };
+  if (zxid === undefined || !isOutOfService(payload)) return { ...payload, metadata };
+  // A running Java consumer reconnects only if it sees a new value. A count would restart with the owner's next write.
+  return { ...payload, metadata: { ...metadata, [lastDrainKey]: String(zxid) } };
 }
 
 function withStatus(payload: Fields, { enabled }: ServiceInstance): Fields {

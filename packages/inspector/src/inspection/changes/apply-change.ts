@@ -156,7 +156,7 @@ function setEnabled(
         throw conflict(context.op, path, "the instance was changed or restarted in the meantime");
       }
       expected = stored;
-      const entry = Buffer.from(entryWithEnabled(path, base.data, enabled));
+      const entry = Buffer.from(entryWithEnabled(path, base.data, enabled, base.stat.mzxid));
       const result = await compareAndSet(client, path, base, entry, { ...inner, isIdempotent: true });
       if (result.kind === "written") return;
       await pause(backoffMs(failures, conflictBackoff), inner.signal);
