@@ -176,7 +176,9 @@ test("a close hook waits for a lock for the stated time, and longer if timeoutMs
     const hook = new Promise<void>((resolve) => {
       void client.shutdown({ ...options, httpServers: [{ server: createServer(), close: async () => resolve() }] });
     });
-    return secondsUntil(hook).finally(() => client.shutdown());
+    const seconds = await secondsUntil(hook);
+    await client.shutdown();
+    return seconds;
   };
   await expectWait(wait, {}, figure(section, /hooks wait only ([\d.]+) s/));
   await expectWait(wait, { timeoutMs: (2 * 30 + figure(section, /twice the work plus (\d+) s/)) * 1_000 }, 30);
