@@ -30,15 +30,18 @@ async function stored(key: string, text = "INFO"): Promise<string> {
   return path;
 }
 
-test.each(["logging/level/root", "logging.level/com.acme", "logging/level/io/netty", "logging/level/org.a.properties"])(
-  "config set starts no history for the log level %s",
-  async (key) => {
-    const path = await stored(key);
-    expect(await config("set", path, "WARN")).toMatchObject({ status: 0, stderr: note });
-    expect(await textOf(path)).toBe("WARN");
-    expect(await client.children(parentPath(path))).not.toContain(".history");
-  },
-);
+test.each([
+  "logging/level/root",
+  "logging.level/com.acme",
+  "logging/level/io/netty",
+  "logging/level/org",
+  "logging/level/org.a.properties",
+])("config set starts no history for the log level %s", async (key) => {
+  const path = await stored(key);
+  expect(await config("set", path, "WARN")).toMatchObject({ status: 0, stderr: note });
+  expect(await textOf(path)).toBe("WARN");
+  expect(await client.children(parentPath(path))).not.toContain(".history");
+});
 
 test.each(["--quiet", "--json"])("config set %s silently creates a log level in a chroot", async (flag) => {
   const root = await stored("logging");

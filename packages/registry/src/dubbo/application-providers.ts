@@ -99,7 +99,9 @@ function urlOf(name: string, instance: Instance, service: unknown, services: rea
   const ports = endpoints.filter((each) => each.protocol === protocol).map((each) => each.port);
   const hasEndpoint = (each: Readonly<Record<string, unknown>>) =>
     (each["protocol"] ?? "dubbo") === protocol && ports.some((port) => port === each["port"]);
-  const isOwnRevision = ports.length === 0 || services.some((each) => hasEndpoint(fieldsOf(each)));
+  // From 3.2 on, the revision depends on the ports. If an interface has two, the endpoint may match no service.
+  const revisionHasPorts = /^3\.([2-9]|\d\d)/.test(parametersOf(params)["release"] ?? "");
+  const isOwnRevision = revisionHasPorts || ports.length === 0 || services.some((each) => hasEndpoint(fieldsOf(each)));
   const port = isPort(ownPort) && isOwnRevision ? ownPort : (ports[0] ?? instance.port);
   if (port === undefined) return undefined;
   const parameters = {

@@ -112,6 +112,20 @@ test("discover() by application prefers a service's own port, unless the revisio
   expect(addressesOf(await dubbo.discover(greeter, { by: "application" }))).toEqual(["a:20881", "b:20890"]);
 });
 
+test.each([
+  ["3.3.7", "a:20881"],
+  ["3.1.0", "a:20880"],
+])(
+  "discover() by application finds a Dubbo %s at %s if no service has its endpoint's port",
+  async (release, address) => {
+    const services = { [`${greeter}:dubbo`]: { name: greeter, protocol: "dubbo", port: 20881, params: { release } } };
+    await put(`/dubbo/mapping/${greeter}`, "orders");
+    await put("/dubbo/metadata/orders/r1", JSON.stringify({ services }));
+    await start("orders", "a");
+    expect(addressesOf(await dubbo.discover(greeter, { by: "application" }))).toEqual([address]);
+  },
+);
+
 test("discover() by application reports an instance as invalid until its metadata exists", async () => {
   const service = await dubbo.discover(greeter, { by: "application", version: "1.0.0", keepLastMs: 1000 });
   await start("orders", "a");

@@ -19,5 +19,5 @@ export async function springEntryAt(
   if (key === undefined || text.trim().includes("\n") || formatsOfText(text).length > 0) return undefined;
   if ((await client.exists(historyPathOf(path), options)) !== undefined) return undefined;
   // Only Spring Boot's own property, for the root logger or a Java package.
-  return /^\/logging[./]level\/(root$|ROOT$|(com|org|io|net)[./])/.test(key) ? "log-level" : "other";
+  return /^\/logging[./]level\/(root$|ROOT$|(com|org|io|net)([./]|$))/.test(key) ? "log-level" : "other";
 }
