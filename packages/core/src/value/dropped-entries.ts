@@ -1,8 +1,12 @@
 import { isDeepStrictEqual, types } from "node:util";
+import { isPromise } from "../async/promises.ts";
 import { isPlainObject } from "../runtime/realm.ts";
 import { partsOf } from "./draft.ts";
+import type { ValueIssue } from "./issues.ts";
 
-export const droppedEntriesIssue = "is a Map or a Set, which the codec would write without its entries";
+export const promiseIssue = "is a promise; await it first";
+const collectionIssue =
+  "is a Map or a Set, which the codec would write without its entries; convert it to its stored form, such as an object";
 
 type Collection = Map<unknown, unknown> | Set<unknown>;
 
@@ -16,33 +20,51 @@ export interface Forms {
   readonly known?: readonly unknown[] | undefined;
 }
 
+/**
+ * Explains what is lost if a codec writes this value as an empty object. A promise, a Map and other built-in objects,
+ * such as a `Response`, do not keep their content in fields. Returns undefined for any other value, and for an empty
+ * collection.
+ */
+export function issueIfWrittenEmpty(value: unknown): string | undefined {
+  if (!isObject(value) || "toJSON" in value) return undefined;
+  if (isPromise(value)) return promiseIssue;
+  const type = Object.prototype.toString.call(value).slice("[object ".length, -1);
+  if (type === "Object" || (value as Partial<Collection>).keys?.().next?.().done === true) return undefined;
+  return isCollection(value) ? collectionIssue : `is of type ${type}, which the codec would write without its content`;
+}
+
+export function isEmptyObject(value: unknown): boolean {
+  return isObject(value) && isPlainObject(value) && !hasContent(value);
+}
+
 /** A cheap test before the forms are decoded. */
-export function hasCollections(value: unknown): boolean {
-  return [...partsOf(value).keys()].some(isCollection);
+export function mayDropEntries(value: unknown): boolean {
+  return [...partsOf(value).keys()].some((part) => isCollection(part) || isPromise(part));
 }
 
 /**
- * JSON writes a Map or a Set as `{}`. That is harmless for one that a schema derives, so this finds only those that
- * replace stored entries, or have new ones.
- *
- * @returns the path of the first
+ * JSON writes a Map, a Set or a promise as `{}`. That is harmless for one that a schema derives, so this finds only
+ * the first that replaces stored content, or has new content.
  */
-export function findDroppedEntries(value: unknown, { written, stored, known }: Forms): PropertyKey[] | undefined {
-  if (typeof value !== "object" || value === null || typeof written !== "object" || written === null) return undefined;
+export function findDroppedEntries(value: unknown, { written, stored, known }: Forms): ValueIssue | undefined {
+  if (!isObject(value) || !isObject(written)) return undefined;
+  if (isPromise(value) && !("toJSON" in value) && isEmptyObject(written)) {
+    const isAdded = known?.some(isPromise) === false;
+    return isAdded || hasContent(stored) ? { path: [], message: promiseIssue } : undefined;
+  }
   if (isCollection(value)) {
-    if (value.size === 0 || keysOf(written).length > 0 || !(isPlainObject(written) || isCollection(written)))
-      return undefined;
+    if (value.size === 0 || hasContent(written) || !(isPlainObject(written) || isCollection(written))) return undefined;
     const isAdded = known?.every((other) => !isCollection(other) || !isSubset(value, other)) === true;
-    return isAdded || keysOf(stored).length > 0 ? [] : undefined;
+    return isAdded || hasContent(stored) ? { path: [], message: collectionIssue } : undefined;
   }
   // An item may have moved, so it is compared with the keys that have entries in any stored item.
-  const items = Array.isArray(stored) && Array.isArray(value) ? stored.filter(isPlainObject) : [];
-  const anyItem = Object.fromEntries(items.flatMap(Object.entries).filter(([, part]) => keysOf(part).length > 0));
+  const items = Array.isArray(stored) && Array.isArray(value) ? stored.filter(isObject).filter(isPlainObject) : [];
+  const anyItem = Object.fromEntries(items.flatMap(Object.entries).filter(([, part]) => hasContent(part)));
   for (const key of ArrayBuffer.isView(written) ? [] : Object.keys(written)) {
     const at = (form: unknown): unknown => Object.getOwnPropertyDescriptor(Object(form), key)?.value;
     const replaced = items.length > 0 && !isCollection(at(value)) ? anyItem : at(stored);
-    const path = findDroppedEntries(at(value), { written: at(written), stored: replaced, known: known?.map(at) });
-    if (path !== undefined) return [Array.isArray(value) ? Number(key) : key, ...path];
+    const issue = findDroppedEntries(at(value), { written: at(written), stored: replaced, known: known?.map(at) });
+    if (issue !== undefined) return { ...issue, path: [Array.isArray(value) ? Number(key) : key, ...issue.path] };
   }
   return undefined;
 }
@@ -58,7 +80,11 @@ function isSubset(some: Collection, all: Collection): boolean {
   return some.size <= all.size && [...some.entries()].every(has);
 }
 
-function keysOf(value: unknown): unknown[] {
-  if (isCollection(value)) return [...value.keys()];
-  return typeof value === "object" && value !== null ? Object.keys(value) : [];
+function hasContent(value: unknown): boolean {
+  if (!isObject(value)) return value !== undefined && value !== null;
+  return isCollection(value) ? value.size > 0 : Object.keys(value).length > 0;
+}
+
+function isObject(value: unknown): value is object {
+  return typeof value === "object" && value !== null;
 }

@@ -1,7 +1,8 @@
-import { types } from "node:util";
+import { isDeepStrictEqual, types } from "node:util";
 import { chain, isPromise, type MaybePromise } from "../async/promises.ts";
 import { type LoadedCodec } from "./codecs.ts";
 import { DecodedSize, valueLimits } from "./decoded-size.ts";
+import { isEmptyObject, issueIfWrittenEmpty, promiseIssue } from "./dropped-entries.ts";
 import { compressLike, decompress, maxTextBytes } from "./gzip.ts";
 import { type Invalid } from "./issues.ts";
 import { type Schema, validate } from "./schema.ts";
@@ -75,11 +76,21 @@ export class Format<Value> {
     return validate(this.#schema, decoded);
   }
 
-  /** Encodes the value and decodes it again, so that a writer cannot store a value that every reader would reject. */
+  /**
+   * Encodes the value and decodes it again, so that a writer cannot store a value that every reader would reject, or
+   * lose the whole value.
+   */
   async write(value: unknown): Promise<({ readonly kind: "value" } & EncodedValue<Value>) | Invalid> {
     const data = await this.#encode(value);
     if (data === undefined) return exceededLimit(value) ?? this.#unencodable(value);
     const result = await this.read(data);
+    // A custom codec decides what a collection is worth storing, but rarely expects a promise.
+    const issue = this.#isText || isPromise(value) ? issueIfWrittenEmpty(value) : undefined;
+    // A schema may derive the whole value from an empty object.
+    if (issue !== undefined && !(result.kind === "value" && isDeepStrictEqual(result.value, value))) {
+      const written = await this.decode(data);
+      if (written.kind === "value" && isEmptyObject(written.value)) return unencodable(issue);
+    }
     if (result.kind === "value") return { kind: "value", data, value: result.value };
     return result.kind === "invalid" ? result : unencodable("is empty");
   }
@@ -106,6 +117,7 @@ export class Format<Value> {
   }
 
   #unencodable(value: unknown): Invalid {
+    if (isPromise(value)) return unencodable(promiseIssue);
     const issue = this.codec.findIssue?.(value);
     return unencodable(issue?.message ?? `cannot be written as ${this.codec.label}`, issue?.path);
   }

@@ -5,9 +5,11 @@ import {
   findJsonIssue,
   formatInvalid,
   isPromise,
+  issueIfWrittenEmpty,
   LimitError,
   parseJson,
   utf8,
+  type ValueIssue,
   validate,
 } from "@quorate/core/internal";
 import type { StandardSchemaV1 } from "@standard-schema/spec";
@@ -206,14 +208,17 @@ const stringOrNumber = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.e+-]*/gi;
 
 /** The payload as a JSON value, or null if there is no payload. */
 function jsonOf(payload: unknown, path: string, op: string): unknown {
+  let issue: ValueIssue;
   try {
-    return JSON.parse(JSON.stringify(payload) ?? "null") as unknown;
+    const text = JSON.stringify(payload) ?? "null";
+    const message = text === "{}" ? issueIfWrittenEmpty(payload) : undefined;
+    if (message === undefined) return JSON.parse(text) as unknown;
+    issue = { message, path: [] };
   } catch {
-    const issue = findJsonIssue(payload);
-    const issues = [issue ?? { message: "cannot be written as JSON", path: [] }];
-    const message = formatInvalid("the payload is invalid", { reason: "unencodable", issues });
-    throw new InvalidArgumentError(message, { op, path });
+    issue = findJsonIssue(payload) ?? { message: "cannot be written as JSON", path: [] };
   }
+  const message = formatInvalid("the payload is invalid", { reason: "unencodable", issues: [issue] });
+  throw new InvalidArgumentError(message, { op, path });
 }
 
 /**

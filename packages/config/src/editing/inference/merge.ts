@@ -1,11 +1,5 @@
 import { types } from "node:util";
-import {
-  type DecodeResult,
-  droppedEntriesIssue,
-  type Format,
-  findDroppedEntries,
-  type Invalid,
-} from "@quorate/core/internal";
+import { type DecodeResult, type Format, findDroppedEntries, type Invalid } from "@quorate/core/internal";
 import { isRecord, isReference, treeOf } from "../../values.ts";
 import type { Path } from "../editor.ts";
 import { EditError, UnknownFormError } from "../errors.ts";
@@ -206,7 +200,7 @@ class Merge {
       );
     }
     const dropped = findDroppedEntries(next, { written, stored, known: [output] });
-    if (dropped !== undefined) throw new UnknownFormError(droppedEntriesIssue, [...path, ...dropped]);
+    if (dropped !== undefined) throw new UnknownFormError(dropped.message, [...path, ...dropped.path]);
     return written;
   }
 
