@@ -63,7 +63,9 @@ export function layerValue(root: string, nodes: DecodedNodes, issues: ValueIssue
   };
   const ownValue = (path: string, keys: readonly string[]): unknown => {
     const { node, data } = nodes.get(path) ?? {};
-    const isEmpty = node === undefined || node.data === null || (node.data.length === 0 && children.has(path));
+    // Curator creates directories with zero bytes. A custom codec may decode those as a root's defaults.
+    const isDirectory = children.has(path) || (path === root && !(data?.kind === "value" && isRecord(data.value)));
+    const isEmpty = node === undefined || node.data === null || (node.data.length === 0 && isDirectory);
     if (isEmpty || data === undefined || data.kind === "missing") return undefined;
     if (data.kind === "value") return data.value;
     issues.push(...data.issues.map(({ message, path: inner }) => ({ message, path: [...keys, ...inner] })));

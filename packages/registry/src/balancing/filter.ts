@@ -1,5 +1,13 @@
-import { checkOptions, defineOptions, isPlainObject, type OptionNames } from "@quorate/core/internal";
+import {
+  checkOptions,
+  defineOptions,
+  invalidArgument,
+  isPlainObject,
+  isPromise,
+  type OptionNames,
+} from "@quorate/core/internal";
 import type { ServiceInstance } from "../entry/service-instance.ts";
+import type { WarnOnce } from "./strategy.ts";
 
 /** A value, a list of allowed values, or a predicate. */
 export type Criterion = string | readonly string[] | ((value: string) => boolean);
@@ -23,20 +31,67 @@ export type InstanceFilter<Payload = unknown> =
 
 /** @throws InvalidArgumentError */
 export function checkFilter<Payload>(filter: InstanceFilter<Payload> | undefined, op: string): void {
-  if (typeof filter === "object") checkOptions(filter as FilterCriteria, criteriaNames, { op: `${op}: filter` });
+  if (typeof filter !== "object") return;
+  checkOptions(filter as FilterCriteria, criteriaNames, { op: `${op}: filter` });
+  for (const name of ["zone", "version"] as const)
+    if (filter[name] !== undefined) checkCriterion(name, filter[name], op);
+}
+
+function checkCriterion(name: Label, criterion: Criterion, op: string): void {
+  if (typeof criterion === "function" || typeof criterion?.includes === "function") return;
+  throw invalidArgument(`filter.${name}`, "a string, an array of strings or a function", criterion, { op });
+}
+
+/** Warns of the parts of a filter that `matchesFilter()` cannot apply. */
+export function warnIfIgnored(filter: InstanceFilter<never> | undefined, warnOnce: WarnOnce | undefined): void {
+  // `flag && filter` is deliberate.
+  if (!filter || typeof filter === "function") return;
+  const { zone, version, payload } = filter;
+  // The other fields of a class instance may have another purpose.
+  const isIgnored = isPlainObject(filter)
+    ? Object.entries(filter).some(([name, value]) => value !== undefined && !Object.hasOwn(criteriaNames.names, name))
+    : (zone ?? version ?? payload) === undefined;
+  if (isIgnored) warnOnce?.("a filter applies only the fields zone, version and payload, and ignores everything else");
+  if (hasNumber(zone) || hasNumber(version))
+    warnOnce?.("a number in filter.zone or filter.version matches no instance");
+  if (typeof payload !== "function" && !isPattern(payload))
+    warnOnce?.(
+      "filter.payload cannot compare a part that is not plain data, such as a Date or a RegExp; use a function",
+    );
+}
+
+function hasNumber(criterion: Criterion | undefined): boolean {
+  return Array.isArray(criterion) && criterion.some((item) => typeof item === "number");
+}
+
+/** An instance without fields, such as a Date or a promise, would match everything. */
+function isPattern(value: unknown): boolean {
+  if (typeof value !== "object" || value === null) return typeof value !== "function";
+  const parts = Object.values(value);
+  return parts.length > 0 ? parts.every(isPattern) : Array.isArray(value) || isPlainObject(value);
 }
 
 export function matchesFilter<Payload>(
   instance: ServiceInstance<Payload>,
   filter: InstanceFilter<Payload> | undefined,
+  warnOnce?: WarnOnce,
 ): boolean {
   if (filter === undefined) return true;
-  if (typeof filter === "function") return filter(instance);
+  if (typeof filter === "function") return passes(filter, instance, warnOnce);
   const { zone, version, payload } = filter;
-  if (zone !== undefined && !meets(labelOf(instance.payload, "zone"), zone)) return false;
-  if (version !== undefined && !meets(labelOf(instance.payload, "version"), version)) return false;
+  if (zone !== undefined && !meets(instance, "zone", zone, warnOnce)) return false;
+  if (version !== undefined && !meets(instance, "version", version, warnOnce)) return false;
   if (payload === undefined) return true;
-  return typeof payload === "function" ? payload(instance.payload) : contains(instance.payload, payload);
+  return typeof payload === "function"
+    ? passes(payload, instance.payload, warnOnce)
+    : contains(instance.payload, payload);
+}
+
+function passes<T>(predicate: (value: T) => boolean, value: T, warnOnce: WarnOnce | undefined): boolean {
+  const result = predicate(value);
+  if (typeof result === "object" && isPromise(result))
+    warnOnce?.("a filter that returns a promise matches every instance");
+  return result;
 }
 
 /** The filter's JSON, as a cache key. Undefined if it contains a function, whose result could change. */
@@ -52,7 +107,9 @@ function isData(value: unknown): boolean {
   return isPlain && Object.values(value).every(isData);
 }
 
-function labelOf(payload: unknown, label: "zone" | "version"): string | undefined {
+type Label = "zone" | "version";
+
+function labelOf(payload: unknown, label: Label): string | undefined {
   const own = fieldOf(payload, label) ?? fieldOf(fieldOf(payload, "metadata"), label);
   return typeof own === "string" || typeof own === "number" ? String(own) : undefined;
 }
@@ -62,10 +119,12 @@ function fieldOf(value: unknown, key: string): unknown {
   return (value as Readonly<Record<string, unknown>>)[key];
 }
 
-function meets(label: string | undefined, criterion: Criterion): boolean {
+function meets(instance: ServiceInstance, name: Label, criterion: Criterion, warnOnce: WarnOnce | undefined): boolean {
+  const label = labelOf(instance.payload, name);
   if (label === undefined) return false;
-  if (typeof criterion === "function") return criterion(label);
-  return typeof criterion === "string" ? label === criterion : criterion.includes(label);
+  if (typeof criterion === "string") return label === criterion;
+  checkCriterion(name, criterion, "pick");
+  return typeof criterion === "function" ? passes(criterion, label, warnOnce) : criterion.includes(label);
 }
 
 function contains(value: unknown, pattern: unknown): boolean {

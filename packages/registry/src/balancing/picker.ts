@@ -3,13 +3,17 @@ import { defineOptions, guarded, type OptionNames, timers } from "@quorate/core/
 import type { ServiceInstance } from "../entry/service-instance.ts";
 import { InstanceStats } from "./ejection.ts";
 import type { InstanceFilter } from "./filter.ts";
-import { cacheKeyOf, matchesFilter } from "./filter.ts";
+import { cacheKeyOf, matchesFilter, warnIfIgnored } from "./filter.ts";
 import { narrowingOf } from "./narrowing.ts";
 import { eligibleFor, isSticky, type PickContext, type Strategy } from "./strategies.ts";
+import type { WarnOnce } from "./strategy.ts";
 import type { WarmUp } from "./warm-up.ts";
 
 export interface PickOptions<Payload = unknown> {
-  /** A routing key, such as a customer id. The `sticky()` strategy returns the same instance for the same key. */
+  /**
+   * A routing key, such as a customer id. The `sticky()` strategy returns the same instance for the same key. It treats
+   * a number, a bigint or an id with its own `toString()` as that string.
+   */
   readonly key?: string | undefined;
   /** Picks only among the instances that pass this filter. */
   readonly filter?: InstanceFilter<Payload> | undefined;
@@ -31,6 +35,7 @@ export interface PickerOptions<Payload> {
   readonly warmUp?: WarmUp | undefined;
   readonly random: RandomSource;
   readonly logger: Logger;
+  readonly warnOnce?: WarnOnce;
 }
 
 type Instances<Payload> = readonly ServiceInstance<Payload>[];
@@ -131,7 +136,7 @@ export class Picker<Payload> {
     const ejected = records.ejected(enabled.paths, timers.performance.now());
     // From a part of the view, `weighted()` cannot tell whether all weights are 0.
     const isPartial = ejected.size > 0 || filter !== undefined;
-    const eligible = isPartial ? eligibleFor(strategy, enabled.instances) : enabled.instances;
+    const eligible = isPartial ? eligibleFor(strategy, enabled.instances, context.warnOnce) : enabled.instances;
     let candidates = this.#matching(this.#without(eligible, ejected), filter, context);
     // An instance that may fail is better than none.
     if (candidates.length === 0 && ejected.size > 0) candidates = this.#matching(eligible, filter, context);
@@ -161,6 +166,7 @@ export class Picker<Payload> {
     this.#filtered.set(instances, known);
     let matching = known.get(text);
     if (matching === undefined) {
+      warnIfIgnored(filter, context.warnOnce);
       matching = instances.filter((instance) => matchesFilter(instance, filter));
       if (known.size === maxFilters) known.clear();
       known.set(text, matching);
@@ -175,10 +181,11 @@ export class Picker<Payload> {
     context: PickContext,
   ): Instances<Payload> {
     const { strategy, logger } = this.#options;
+    warnIfIgnored(filter, context.warnOnce);
     const errors: unknown[] = [];
     const isGood = (instance: ServiceInstance): boolean => {
       try {
-        return matchesFilter(instance as ServiceInstance<Payload>, filter);
+        return matchesFilter(instance as ServiceInstance<Payload>, filter, context.warnOnce);
       } catch (error) {
         if (errors.length === 0) errors.push(error);
         return false;
@@ -191,13 +198,14 @@ export class Picker<Payload> {
   }
 
   #context(key: string | undefined): PickContext {
-    const { random, records } = this.#options;
+    const { random, records, warnOnce } = this.#options;
     return {
       key,
       ownKey: this.#ownKey,
       random,
       lastPick: ({ path }) => records.lastPick(path),
       outstanding: ({ path }) => records.outstanding(path),
+      warnOnce,
     };
   }
 }

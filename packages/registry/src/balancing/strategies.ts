@@ -4,7 +4,7 @@ import type { ServiceInstance } from "../entry/service-instance.ts";
 import { sampleSize, toFirstMatch, toRandomSample, withNarrowing } from "./narrowing.ts";
 import { leastRecentlyPicked, PickQueue } from "./pick-queue.ts";
 import { Ranking } from "./ranking.ts";
-import type { PickContext, Strategy } from "./strategy.ts";
+import type { PickContext, Strategy, WarnOnce } from "./strategy.ts";
 import { SumTree } from "./sum-tree.ts";
 
 export type { PickContext, Strategy };
@@ -34,10 +34,10 @@ export function roundRobin(): Strategy {
 }
 
 /**
- * Picks at random, in proportion to each instance's weight. A weight that is not a positive number counts as 0. An
- * instance with weight 0 is not picked while an enabled instance of the view has a positive weight, even an ejected one
- * or one that the pick's filter rejects. If all weights are 0, all instances are equally likely. Weights may change at
- * any time: picks reread them in rotation, 32 at a time.
+ * Picks at random, in proportion to each instance's weight. A weight that is not a positive number counts as 0, with a
+ * warning if it is not a finite number. An instance with weight 0 is not picked while an enabled instance of the view
+ * has a positive weight, even an ejected one or one that the pick's filter rejects. If all weights are 0, all instances
+ * are equally likely. Weights may change at any time: picks reread them in rotation, 32 at a time.
  *
  * @param weightOf such as `({ payload }) => payload.weight`
  */
@@ -45,13 +45,16 @@ export function weighted<Payload = unknown>(
   weightOf: (instance: ServiceInstance<Payload>) => number,
 ): Strategy<Payload> {
   const trees = new WeakMap<readonly ServiceInstance<Payload>[], SumTree<ServiceInstance<Payload>>>();
-  const treeOf = (candidates: readonly ServiceInstance<Payload>[]): SumTree<ServiceInstance<Payload>> => {
+  const treeOf: TreeOf<Payload> = (candidates, warnOnce) => {
     let known = trees.get(candidates);
     if (known === undefined) trees.set(candidates, (known = new SumTree(candidates, weightOf)));
     else known.refreshWeights();
+    if (known.hasInvalidWeight)
+      warnOnce?.("a weight that is not a finite number, such as a string or undefined, counts as 0");
     return known;
   };
-  const choose: Strategy<Payload> = (candidates, { random }) => treeOf(candidates).at(random.float());
+  const choose: Strategy<Payload> = (candidates, { random, warnOnce }) =>
+    treeOf(candidates, warnOnce).at(random.float());
   weightTrees.set(choose, treeOf as TreeOf);
   // Taking the first draw that passes a filter keeps the probabilities proportional to the weights.
   const toFirstDraw = toFirstMatch(function* (candidates, context) {
@@ -60,7 +63,10 @@ export function weighted<Payload = unknown>(
   return withNarrowing(choose, toFirstDraw);
 }
 
-type TreeOf = (candidates: readonly ServiceInstance[]) => SumTree<ServiceInstance>;
+type TreeOf<Payload = unknown> = (
+  candidates: readonly ServiceInstance<Payload>[],
+  warnOnce?: WarnOnce,
+) => SumTree<ServiceInstance<Payload>>;
 
 const weightTrees = new WeakMap<Strategy<never>, TreeOf>();
 
@@ -68,9 +74,10 @@ const weightTrees = new WeakMap<Strategy<never>, TreeOf>();
 export function eligibleFor<Payload>(
   strategy: Strategy<Payload>,
   enabled: readonly ServiceInstance<Payload>[],
+  warnOnce?: WarnOnce,
 ): readonly ServiceInstance<Payload>[] {
   try {
-    return (weightTrees.get(strategy)?.(enabled).eligible() ?? enabled) as typeof enabled;
+    return (weightTrees.get(strategy)?.(enabled, warnOnce).eligible() ?? enabled) as typeof enabled;
   } catch {
     // `weightOf` threw. The pick logs the error if it needs that instance's weight.
     return enabled;
@@ -90,11 +97,21 @@ export function sticky(): Strategy {
     return ranking;
   };
   const strategy = withNarrowing(
-    (candidates, { key, ownKey }) => rankingOf(candidates).first(key ?? ownKey),
-    toFirstMatch((candidates, { key, ownKey }) => rankingOf(candidates).all(key ?? ownKey)),
+    (candidates, context) => rankingOf(candidates).first(keyText(context)),
+    toFirstMatch((candidates, context) => rankingOf(candidates).all(keyText(context))),
   );
   stickyStrategies.add(strategy);
   return strategy;
+}
+
+/** An id from parsed JSON or from a database driver is often not a string. */
+function keyText({ key, ownKey, warnOnce }: PickContext): string {
+  const given: unknown = key ?? ownKey;
+  if (typeof given === "string") return given;
+  const text = typeof given !== "function" && typeof given?.toString === "function" ? String(given) : "NaN";
+  if (!/^NaN$|^Invalid Date$|\[object /.test(text)) return text;
+  warnOnce?.("all keys without a string form, such as an object, a promise or NaN, go to one instance");
+  return "";
 }
 
 const stickyStrategies = new WeakSet<Strategy<never>>();

@@ -12,7 +12,12 @@ export interface PickContext {
   lastPick(instance: ServiceInstance): number;
   /** The number of the instance's calls that were picked but not yet reported. */
   outstanding(instance: ServiceInstance): number;
+  /** @internal */
+  readonly warnOnce?: WarnOnce | undefined;
 }
+
+/** Reports a value that a pick tolerates, because an exception would stop running traffic. */
+export type WarnOnce = (problem: string) => void;
 
 /**
  * A load-balancing strategy. It chooses one of the candidates, of which there is at least one. It should be pure: the

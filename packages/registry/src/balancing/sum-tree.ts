@@ -2,6 +2,8 @@ import { sampleSize } from "./narrowing.ts";
 
 /** A binary tree of sums with the weights as leaves. Choosing an instance and updating a weight take O(log n). */
 export class SumTree<T> {
+  /** Whether a weight has been anything but a finite number. */
+  hasInvalidWeight = false;
   readonly #candidates: readonly T[];
   readonly #weightOf: (candidate: T) => number;
   /** The root is at 1, the children of `n` at `2n` and `2n + 1`. */
@@ -16,7 +18,7 @@ export class SumTree<T> {
     this.#firstLeaf = 2 ** Math.ceil(Math.log2(candidates.length));
     this.#sums = new Float64Array(2 * this.#firstLeaf);
     candidates.forEach((candidate, index) => {
-      this.#sums[this.#firstLeaf + index] = usable(weightOf(candidate));
+      this.#sums[this.#firstLeaf + index] = this.#usableWeight(candidate);
     });
     for (let node = this.#firstLeaf - 1; node > 0; node--) this.#add(node);
   }
@@ -26,7 +28,7 @@ export class SumTree<T> {
     for (let count = Math.min(sampleSize, length); count > 0; count--) {
       const index = this.#next;
       this.#next = (index + 1) % length;
-      const weight = usable(this.#weightOf(this.#candidates[index] as T));
+      const weight = this.#usableWeight(this.#candidates[index] as T);
       let node = this.#firstLeaf + index;
       if (this.#sums[node] === weight) continue;
       if (this.#sums[node] === 0 || weight === 0) this.#eligible = undefined;
@@ -65,8 +67,11 @@ export class SumTree<T> {
   #add(node: number): void {
     this.#sums[node] = this.#sum(2 * node) + this.#sum(2 * node + 1);
   }
-}
 
-function usable(weight: number): number {
-  return Number.isFinite(weight) && weight > 0 ? weight : 0;
+  #usableWeight(candidate: T): number {
+    const weight = this.#weightOf(candidate);
+    if (Number.isFinite(weight)) return weight > 0 ? weight : 0;
+    this.hasInvalidWeight = true;
+    return 0;
+  }
 }

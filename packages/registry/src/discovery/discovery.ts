@@ -2,7 +2,7 @@ import type { Client, Logger, RandomSource } from "@quorate/core";
 import { callOptionNames, checkOptions, guarded } from "@quorate/core/internal";
 import type { CallOptions } from "@quorate/core/recipe";
 import { type EjectionPolicy, resolvedPolicy } from "../balancing/ejection.ts";
-import { checkFilter, type InstanceFilter } from "../balancing/filter.ts";
+import { checkFilter, type InstanceFilter, warnIfIgnored } from "../balancing/filter.ts";
 import { checkStrategy, roundRobin, type Strategy } from "../balancing/strategies.ts";
 import { WarmUp } from "../balancing/warm-up.ts";
 import { EntryDecoder, type InvalidEntry, instanceIn } from "../entry/entry-decoder.ts";
@@ -70,6 +70,8 @@ export class Discovery {
   readonly #open = new Set<AsyncDisposable>();
   /** How many views of each service have begun to pick, by path. */
   readonly #turns = new Map<string, number>();
+  /** The problems that have been logged, by path. A program may open a view for each call. */
+  readonly #warned = new Map<string, Set<string>>();
 
   constructor(options: DiscoveryOptions) {
     this.#options = options;
@@ -102,9 +104,12 @@ export class Discovery {
     const context = { op: "discover", path };
     const { keepLastMs, warmUpMs, snapshot: settings } = checkAvailabilityOptions(options, context);
     const { client, logger, random } = this.#options;
+    const warnOnce = (problem: string): void => this.#warnOnce(path, problem);
+    warnIfIgnored(filter, warnOnce);
     const entries = new EntryDecoder<Payload>({
       decode,
       filter,
+      warnOnce,
       onInvalid: (entry) => this.reportInvalid(entry),
     });
     const last =
@@ -124,11 +129,20 @@ export class Discovery {
       snapshot,
       random,
       logger,
+      warnOnce,
       client,
       onClose: (closed) => this.#open.delete(closed),
     });
     this.#open.add(service);
     return service;
+  }
+
+  #warnOnce(path: string, problem: string): void {
+    const warned = this.#warned.get(path) ?? new Set();
+    if (warned.has(problem)) return;
+    if (this.#warned.size === maxCountedServices) this.#warned.clear();
+    this.#warned.set(path, warned.add(problem));
+    this.#options.logger.warn(`service ${path}: ${problem}`);
   }
 
   #nextTurn(path: string): number {

@@ -17,6 +17,7 @@ import { outcomeOfError } from "../balancing/call-errors.ts";
 import { type CallOutcome, InstanceStats, type ResolvedEjectionPolicy } from "../balancing/ejection.ts";
 import { type Enabled, Picker, type PickOptions, pickOptions } from "../balancing/picker.ts";
 import { eligibleFor, type Strategy } from "../balancing/strategies.ts";
+import type { WarnOnce } from "../balancing/strategy.ts";
 import type { WarmUp } from "../balancing/warm-up.ts";
 import type { InvalidEntry, ServiceChange } from "../entry/entry-decoder.ts";
 import { changesOf, EntryDecoder, instanceIn, nodeBeforeOf } from "../entry/entry-decoder.ts";
@@ -47,6 +48,7 @@ export interface ServiceOptions<Payload> {
   readonly snapshot: ViewSnapshot | undefined;
   readonly random: RandomSource;
   readonly logger: Logger;
+  readonly warnOnce: WarnOnce;
   readonly client?: ErrorContext["client"];
   onClose(service: AsyncDisposable): void;
 }

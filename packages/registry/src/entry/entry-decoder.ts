@@ -1,5 +1,6 @@
 import type { CacheChange, CachedNode } from "@quorate/core";
 import { type InstanceFilter, matchesFilter } from "../balancing/filter.ts";
+import type { WarnOnce } from "../balancing/strategy.ts";
 import type { Layout } from "../discovery/layout.ts";
 import { InvalidEntryError } from "../errors.ts";
 import type { ServiceInstance } from "./service-instance.ts";
@@ -67,6 +68,7 @@ export type DecodedEntry<Payload> =
 export interface EntryDecoderOptions<Payload> {
   readonly decode: Layout<Payload>["decode"];
   readonly filter: InstanceFilter<Payload> | undefined;
+  readonly warnOnce?: WarnOnce;
   /** Called once for each version of an invalid entry. */
   onInvalid(entry: InvalidEntry): void;
 }
@@ -91,10 +93,10 @@ export class EntryDecoder<Payload> {
 
   #entryOf(node: CachedNode): DecodedEntry<Payload> {
     const { path } = node;
-    const { decode, filter } = this.#options;
+    const { decode, filter, warnOnce } = this.#options;
     try {
       const instance = decode(node);
-      return instance !== undefined && matchesFilter(instance, filter)
+      return instance !== undefined && matchesFilter(instance, filter, warnOnce)
         ? { kind: "instance", instance }
         : { kind: "filtered" };
     } catch (error) {

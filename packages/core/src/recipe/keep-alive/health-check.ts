@@ -38,8 +38,16 @@ const healthCheckOptions: OptionNames<HealthCheckOptions> = defineOptions({
   successThreshold: true,
 });
 
-/** `false` means unhealthy. Any other result, including `undefined`, means healthy. */
+/**
+ * `false` means unhealthy. Any other result, including `undefined`, means healthy. One that looks like a failure, such
+ * as `null` or a `Response` whose `ok` is false, causes a warning.
+ */
 export type HealthCheckResult = boolean | undefined | void;
+
+function looksFailed(result: unknown): boolean {
+  if (typeof result === "object" && result !== null) return "ok" in result && !result.ok;
+  return !result && result !== undefined;
+}
 
 /**
  * The key of an internal option of `EphemeralNode.keep()`, whose value is the node that the new one replaces. The new
@@ -88,6 +96,7 @@ export class HealthGate {
   readonly #mayLogLaterError = warningLimiter(warningIntervalMs);
   /** Unset until the node is first healthy: the warning of a warm-up must not hide a failure soon after the start. */
   #mayWarn: ((nowMs: number) => boolean) | undefined;
+  #hasWarnedOfResult = false;
   readonly #stop = new AbortController();
 
   /** @throws InvalidArgumentError */
@@ -178,7 +187,15 @@ export class HealthGate {
     try {
       const check = async (inner: AbortSignal): Promise<HealthCheckResult> => this.#options.check(inner);
       const result = await withDeadlineSignal({ signal, timeoutMs }, { op: "healthCheck" }, check);
-      return result === false ? "returned-false" : "passed";
+      if (result === false) return "returned-false";
+      if (!this.#hasWarnedOfResult && looksFailed(result)) {
+        this.#hasWarnedOfResult = true;
+        const advice = "return false or throw to fail it";
+        this.#logger.warn(
+          `the health check of ${this.#path} passes although its result looks like a failure; ${advice}`,
+        );
+      }
+      return "passed";
     } catch (error) {
       return { error };
     }

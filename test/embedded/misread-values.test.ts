@@ -1,0 +1,205 @@
+/** Values of the wrong type, as `JSON.parse()`, a header or a forgotten `await` produce them. */
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { ConfigTree, ConfigWatcher } from "@quorate/config";
+import { connect } from "@quorate/core";
+import { EphemeralNode } from "@quorate/liveness";
+import { Semaphore } from "@quorate/lock";
+import { ServiceRegistry, sticky, weighted } from "@quorate/registry";
+import { createDispatcher } from "@quorate/registry/undici";
+import { EmbeddedServer } from "@quorate/testing";
+import { request } from "undici";
+import { afterAll, beforeEach, describe, expect, onTestFinished, test } from "vitest";
+import { eventually } from "../support/eventually.ts";
+
+let warnings: string[] = [];
+const warn = (message: string): void => void warnings.push(message);
+const server = await EmbeddedServer.start();
+const client = await connect(server.connectString, { logger: { debug() {}, info() {}, warn, error: warn } });
+for (let index = 0; index < 4; index++) {
+  const payload = { canary: index === 3, zone: index === 3 ? "b" : "a", version: 2 };
+  await new ServiceRegistry(client).register({ name: "carts", id: `${index}`, address: "127.0.0.1", port: 1, payload });
+}
+
+beforeEach(() => void (warnings = []));
+
+afterAll(async () => {
+  await client.close();
+  await server.close();
+});
+
+/** The ids that 100 picks return. Instance 3 is the canary. */
+async function picks(
+  viewOptions: object,
+  optionsOf: (call: number) => object = () => ({}),
+  registry = new ServiceRegistry(client),
+): Promise<string> {
+  await using view = await registry.discover("carts", viewOptions);
+  return Array.from({ length: 100 }, (_, call) => view.pick(optionsOf(call))?.id).join("");
+}
+
+const distinct = (ids: string): string => [...new Set(ids)].sort().join("");
+const oneWarning = (text: string): unknown[] => [expect.stringMatching(new RegExp(`^service /\\S*carts: .*${text}`))];
+
+class Id {
+  readonly #text: string;
+  constructor(text: string) {
+    this.#text = text;
+  }
+  toString(): string {
+    return this.#text;
+  }
+}
+
+describe("sticky()", () => {
+  const byKey = (keyOf: (call: number) => unknown) => picks({ strategy: sticky() }, (call) => ({ key: keyOf(call) }));
+
+  test.for<[string, (call: number) => unknown]>([
+    ["a number", Number],
+    ["a bigint", BigInt],
+    ["an id with toString()", (call) => new Id(`${call}`)],
+  ])("routes %s like its string", async ([, keyOf]) => {
+    expect(distinct(await byKey(String))).toBe("0123");
+    expect(await byKey(keyOf)).toBe(await byKey(String));
+    expect(warnings).toEqual([]);
+  });
+
+  test.for<[string, (call: number) => unknown]>([
+    ["an object", (id) => ({ id })],
+    ["an object without a prototype", () => Object.create(null)],
+    ["a promise", (id) => Promise.resolve(id)],
+    ["a function", (id) => () => id],
+    ["NaN", () => Number.NaN],
+  ])("sends %s to one instance, and warns once", async ([, keyOf]) => {
+    expect(await byKey(keyOf)).toBe(await byKey(() => ""));
+    expect(warnings).toEqual(oneWarning("keys without a string form"));
+  });
+});
+
+describe.for<[string, (filter: unknown) => Promise<string>]>([
+  ["discover()", (filter) => picks({ filter })],
+  ["pick()", (filter) => picks({}, () => ({ filter }))],
+])("the filter of %s", ([, filtered]) => {
+  test.for<[string, unknown, string]>([
+    ["is async", async () => false, "returns a promise"],
+    ["has an async zone", { zone: async () => false }, "returns a promise"],
+    ["has an async payload", { payload: async () => false }, "returns a promise"],
+    ["is a promise", Promise.resolve({ zone: "b" }), "only the fields"],
+    ["is a string", '{"zone":"b"}', "only the fields"],
+    ["has a RegExp", { payload: { zone: /b/ } }, "not plain data"],
+    ["has an id without fields", { payload: { zone: new Id("b") } }, "not plain data"],
+    ["has a Map", { payload: new Map([["canary", true]]) }, "not plain data"],
+  ])("matches everything and warns once if it %s", async ([, filter, text]) => {
+    expect(distinct(await filtered(filter))).toBe("0123");
+    expect(warnings).toEqual(oneWarning(text));
+  });
+
+  test.for<[string, unknown, string]>([
+    ["a number in a list", { version: [2] }, "a number in filter.zone or filter.version"],
+    ["a function in a pattern", { payload: { zone: () => true } }, "not plain data"],
+  ])("matches nothing and warns once if it has %s", async ([, filter, text]) => {
+    expect(await filtered(filter)).toBe("");
+    expect(warnings).toEqual(oneWarning(text));
+  });
+
+  class Criteria {
+    readonly zone = "b";
+    readonly comment = "the canary";
+  }
+
+  test.for<[string, unknown, string]>([
+    ["false", false, "0123"],
+    ["an unset criterion", { zone: undefined }, "0123"],
+    ["an empty pattern", { payload: { tags: [] } }, "0123"],
+    ["a predicate that returns a match", { zone: (zone: string) => zone.match(/b/) }, "3"],
+    ["a class instance", new Criteria(), "3"],
+  ])("does not warn of %s", async ([, filter, expected]) => {
+    expect(distinct(await filtered(filter))).toBe(expected);
+    expect(warnings).toEqual([]);
+  });
+
+  test("names a criterion that is a number", async () => {
+    const message = "filter.version must be a string, an array of strings or a function, got 2";
+    await expect(filtered({ version: 2 })).rejects.toMatchObject({ code: "INVALID_ARGUMENT", message });
+  });
+});
+
+test("pick() ignores an unknown field of its filter, and warns once for all views of the service", async () => {
+  const registry = new ServiceRegistry(client);
+  for (let view = 0; view < 2; view++)
+    expect(distinct(await picks({}, () => ({ filter: { canary: true } }), registry))).toBe("0123");
+  expect(warnings).toEqual(oneWarning("only the fields"));
+});
+
+describe.for([undefined, { version: "2" }])("weighted() with the filter %o", (filter) => {
+  const withWeight = (weight: unknown) =>
+    picks({ strategy: weighted(({ id }) => (id === "3" ? 1 : weight) as number) }, () => ({ filter }));
+
+  test.for(["5", undefined, Number.NaN, Number.POSITIVE_INFINITY])("counts %o as 0, and warns once", async (weight) => {
+    expect(distinct(await withWeight(weight))).toBe("3");
+    expect(warnings).toEqual(oneWarning("weight that is not a finite number"));
+  });
+
+  test.for([0, -1])("does not warn of the weight %d", async (weight) => {
+    expect(distinct(await withWeight(weight))).toBe("3");
+    expect(warnings).toEqual([]);
+  });
+});
+
+test("the dispatcher warns once of an async isFailure", async () => {
+  const backend = createServer((_, response) => response.end()).listen(0, "127.0.0.1");
+  onTestFinished(() => void backend.close());
+  await once(backend, "listening");
+  await using registry = new ServiceRegistry(client);
+  await registry.register({ name: "web", address: "127.0.0.1", port: (backend.address() as AddressInfo).port });
+  await using dispatcher = createDispatcher(registry, { isFailure: (async () => false) as never });
+  for (let call = 0; call < 2; call++) await (await request("http://web.service/", { dispatcher })).body.dump();
+  expect(warnings).toEqual([expect.stringContaining("service web: isFailure returns a promise")]);
+});
+
+test.for<[string, number, unknown]>([
+  ["a Response with status 503", 1, new Response("", { status: 503 })],
+  ["{ ok: false }", 1, { ok: false }],
+  ["0", 1, 0],
+  ["null", 1, null],
+  ["undefined", 0, undefined],
+  ["a Response with status 200", 0, new Response("")],
+  ["an empty array", 0, []],
+])("a health check that returns %s passes, with %d warnings", async ([, expected, result]) => {
+  let checks = 0;
+  const check = (): never => {
+    checks++;
+    return result as never;
+  };
+  await using node = await EphemeralNode.keep(client, "/alive", null, { healthCheck: { check, intervalMs: 1 } });
+  await eventually(() => checks > 3);
+  expect(node.isPresent).toBe(true);
+  expect(warnings).toEqual(Array(expected).fill(expect.stringContaining("the health check of /alive passes although")));
+});
+
+test.for<[unknown, string]>([
+  ["2", 'limit must be an integer from 0 to 2147483647, got "2"'],
+  [undefined, "limit must be an integer from 0 to 2147483647, got undefined"],
+  [Promise.resolve(2), "limit.path must be a string, got undefined"],
+])("a Semaphore names its invalid limit %o", ([limit, message]) => {
+  expect(() => new Semaphore(client, "/permits", { limit: limit as never })).toThrow(message);
+});
+
+test("a text tree treats a root with zero bytes and no children as an empty layer", async () => {
+  await client.create("/shared/level", "info", { parents: true });
+  await client.create("/own", "");
+  await client.create("/own/level", "debug");
+  const open = () => ConfigTree.open(client, ["/shared", "/own"], { codec: "text" });
+  await using running = await open();
+  await client.delete("/own/level");
+  await using restarted = await open();
+  expect(restarted.value).toEqual({ level: "info" });
+  await eventually(() => running.value["level"] === "info");
+});
+
+test("open() rejects an invalid configuration without logging that it ignores a change", async () => {
+  await client.create("/invalid", "{");
+  await expect(ConfigWatcher.open(client, "/invalid")).rejects.toMatchObject({ code: "CONFIG_INVALID" });
+  expect(warnings).toEqual([]);
+});
