@@ -1,4 +1,4 @@
-import { ConfigWatcher } from "@quorate/config";
+import { ConfigTree, ConfigWatcher } from "@quorate/config";
 import { connect } from "@quorate/core";
 import { ServiceRegistry } from "@quorate/registry";
 import { Queue, SharedValue } from "@quorate/sync";
@@ -57,6 +57,8 @@ describe.for<[string, () => Write | Promise<Write>]>([
 ])("%s", ([, open]) => {
   test.for<[string, unknown, string]>([
     ["a promise", Promise.resolve({ size: 8 }), "is a promise; await it first"],
+    ["a promise with a field", Object.assign(Promise.resolve(8), { child: 1 }), "is a promise; await it first"],
+    ["a function", () => ({ size: 8 }), "it is a function"],
     // oxlint-disable-next-line unicorn/no-thenable -- the lazy query of a database client
     ["a thenable", { then: () => {} }, "is a promise; await it first"],
     ["a Map", new Map([["size", 8]]), "is a Map or a Set"],
@@ -72,6 +74,7 @@ describe.for<[string, () => Write | Promise<Write>]>([
   test.for<[string, unknown]>([
     ["an empty object", {}],
     ["an empty Map", new Map()],
+    ["a module that exports keys", { [Symbol.toStringTag]: "Module", keys: ["a"] }],
     ["empty Headers", new Headers()],
     ["a Map with toJSON()", Object.assign(new Map([["size", 8]]), { toJSON: () => ({ size: 8 }) })],
     ["a promise with toJSON()", Object.assign(Promise.resolve(), { toJSON: () => ({ size: 8 }) })],
@@ -90,9 +93,25 @@ test.for([
   ["text", "4"],
   ["bytes", "4"],
   [jsonCodec, "4"],
+  [{ ...jsonCodec, decode: (data: Uint8Array) => ({ size: 1, ...(jsonCodec.decode(data) as object) }) }, "{}"],
 ] as const)("set() rejects a promise with the codec %s", async ([codec, text]) => {
   await using config = await ConfigWatcher.open(client, await stored(text), { codec });
   await expectRejection(() => config.set(Promise.resolve(8) as never), "is a promise");
+});
+
+test("set() stores the value of a promise that a custom codec awaits", async () => {
+  const path = await stored();
+  const codec = { ...jsonCodec, encode: async (value: unknown) => JSON.stringify(await value) };
+  await new SharedValue(client, path, { codec }).set(Promise.resolve({ size: 8 }));
+  expect(await textAt(path)).toBe('{"size":8}');
+});
+
+test.for<[unknown, string]>([
+  [Promise.resolve({ size: 8 }), "is a promise"],
+  [new Map([["size", 8]]), "is a Map or a Set"],
+])("open() rejects the default %o", async ([fallback, reason]) => {
+  await expectRejection(() => ConfigWatcher.open(client, newPath(), { default: fallback }), reason);
+  await expectRejection(() => ConfigTree.open(client, newPath(), { default: fallback as never }), reason);
 });
 
 test("set() names the promise, not the field that the schema misses in its empty form", async () => {

@@ -7,6 +7,7 @@ import { connect } from "@quorate/core";
 import { EphemeralNode } from "@quorate/liveness";
 import { Semaphore } from "@quorate/lock";
 import { ServiceRegistry, sticky, weighted } from "@quorate/registry";
+import { DubboRegistry } from "@quorate/registry/dubbo";
 import { createDispatcher } from "@quorate/registry/undici";
 import { EmbeddedServer } from "@quorate/testing";
 import { request } from "undici";
@@ -59,10 +60,15 @@ describe("sticky()", () => {
     ["a number", Number],
     ["a bigint", BigInt],
     ["an id with toString()", (call) => new Id(`${call}`)],
+    ["a Buffer", (call) => Buffer.from(`${call}`)],
   ])("routes %s like its string", async ([, keyOf]) => {
     expect(distinct(await byKey(String))).toBe("0123");
     expect(await byKey(keyOf)).toBe(await byKey(String));
     expect(warnings).toEqual([]);
+  });
+
+  test("spreads binary keys that are not UTF-8", async () => {
+    expect(distinct(await byKey((call) => Buffer.of(0x80 + (call % 64))))).toBe("0123");
   });
 
   test.for<[string, (call: number) => unknown]>([
@@ -114,6 +120,7 @@ describe.for<[string, (filter: unknown) => Promise<string>]>([
     ["an empty pattern", { payload: { tags: [] } }, "0123"],
     ["a predicate that returns a match", { zone: (zone: string) => zone.match(/b/) }, "3"],
     ["a class instance", new Criteria(), "3"],
+    ["a class instance with an unset criterion", Object.assign(new Criteria(), { zone: undefined }), "0123"],
   ])("does not warn of %s", async ([, filter, expected]) => {
     expect(distinct(await filtered(filter))).toBe(expected);
     expect(warnings).toEqual([]);
@@ -176,6 +183,14 @@ test.for<[string, number, unknown]>([
   await eventually(() => checks > 3);
   expect(node.isPresent).toBe(true);
   expect(warnings).toEqual(Array(expected).fill(expect.stringContaining("the health check of /alive passes although")));
+});
+
+test("a Dubbo provider warns of its health check's result once, not at each update()", async () => {
+  await using dubbo = new DubboRegistry(client);
+  const healthCheck = () => null as never;
+  const provider = await dubbo.register({ name: "demo.Greeter", address: "127.0.0.1", port: 1, healthCheck });
+  for (const weight of [1, 2]) await provider.update({ weight });
+  expect(warnings).toEqual([expect.stringContaining("passes although")]);
 });
 
 test.for<[unknown, string]>([

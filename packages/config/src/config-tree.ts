@@ -6,6 +6,7 @@ import {
   checkOptions,
   describeType,
   describeValue,
+  issueIfWrittenEmpty,
   signalOptionNames,
   stoppable,
 } from "@quorate/core/internal";
@@ -134,6 +135,8 @@ export class ConfigTree<Value = TreeValue> extends ConfigReader<Value, TreeOrigi
     if (options.default !== undefined && (typeof options.default !== "object" || options.default === null)) {
       throw new InvalidArgumentError(`default must be an object, got ${describeType(options.default)}`, context);
     }
+    const issue = Object.keys(options.default ?? {}).length === 0 ? issueIfWrittenEmpty(options.default) : undefined;
+    if (issue !== undefined) throw new InvalidArgumentError(`default ${issue}`, context);
     const format = new ConfigFormat<TreeValue>(await loadCodec(codec ?? "json", context, true), schema);
     const layout = springCloud === false ? nestedLayout : springLayout(client.logger, importOrder);
     const source = new TreeSource<TreeValue>(paths, format, layout, options.default, schema !== undefined);

@@ -29,12 +29,8 @@ export function issueIfWrittenEmpty(value: unknown): string | undefined {
   if (!isObject(value) || "toJSON" in value) return undefined;
   if (isPromise(value)) return promiseIssue;
   const type = Object.prototype.toString.call(value).slice("[object ".length, -1);
-  if (type === "Object" || (value as Partial<Collection>).keys?.().next?.().done === true) return undefined;
+  if (type === "Object" || (value as Partial<Iterable<unknown>>)[Symbol.iterator]?.().next().done) return undefined;
   return isCollection(value) ? collectionIssue : `is of type ${type}, which the codec would write without its content`;
-}
-
-export function isEmptyObject(value: unknown): boolean {
-  return isObject(value) && isPlainObject(value) && !hasContent(value);
 }
 
 /** A cheap test before the forms are decoded. */
@@ -48,7 +44,7 @@ export function mayDropEntries(value: unknown): boolean {
  */
 export function findDroppedEntries(value: unknown, { written, stored, known }: Forms): ValueIssue | undefined {
   if (!isObject(value) || !isObject(written)) return undefined;
-  if (isPromise(value) && !("toJSON" in value) && isEmptyObject(written)) {
+  if (isPromise(value) && !("toJSON" in value) && isPlainObject(written) && !hasContent(written)) {
     const isAdded = known?.some(isPromise) === false;
     return isAdded || hasContent(stored) ? { path: [], message: promiseIssue } : undefined;
   }

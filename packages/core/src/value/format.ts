@@ -1,8 +1,9 @@
 import { isDeepStrictEqual, types } from "node:util";
 import { chain, isPromise, type MaybePromise } from "../async/promises.ts";
+import { isSameBytes } from "./bytes.ts";
 import { type LoadedCodec } from "./codecs.ts";
 import { DecodedSize, valueLimits } from "./decoded-size.ts";
-import { isEmptyObject, issueIfWrittenEmpty, promiseIssue } from "./dropped-entries.ts";
+import { issueIfWrittenEmpty, promiseIssue } from "./dropped-entries.ts";
 import { compressLike, decompress, maxTextBytes } from "./gzip.ts";
 import { type Invalid } from "./issues.ts";
 import { type Schema, validate } from "./schema.ts";
@@ -84,13 +85,10 @@ export class Format<Value> {
     const data = await this.#encode(value);
     if (data === undefined) return exceededLimit(value) ?? this.#unencodable(value);
     const result = await this.read(data);
-    // A custom codec decides what a collection is worth storing, but rarely expects a promise.
-    const issue = this.#isText || isPromise(value) ? issueIfWrittenEmpty(value) : undefined;
+    const loss = await this.#lossOf(value, data);
     // A schema may derive the whole value from an empty object.
-    if (issue !== undefined && !(result.kind === "value" && isDeepStrictEqual(result.value, value))) {
-      const written = await this.decode(data);
-      if (written.kind === "value" && isEmptyObject(written.value)) return unencodable(issue);
-    }
+    if (loss !== undefined && !(result.kind === "value" && isDeepStrictEqual(result.value, value)))
+      return unencodable(loss);
     if (result.kind === "value") return { kind: "value", data, value: result.value };
     return result.kind === "invalid" ? result : unencodable("is empty");
   }
@@ -114,6 +112,13 @@ export class Format<Value> {
     } catch {
       return undefined;
     }
+  }
+
+  /** The issue if `data` has none of the value's content. A custom codec decides that for all but promises. */
+  async #lossOf(value: unknown, data: Uint8Array): Promise<string | undefined> {
+    const issue = this.#isText || isPromise(value) ? issueIfWrittenEmpty(value) : undefined;
+    if (issue === undefined || (this.#isText && types.isPromise(value))) return issue;
+    return isSameBytes(data, (await this.#encode({})) ?? null) ? issue : undefined;
   }
 
   #unencodable(value: unknown): Invalid {

@@ -47,17 +47,21 @@ export function warnIfIgnored(filter: InstanceFilter<never> | undefined, warnOnc
   // `flag && filter` is deliberate.
   if (!filter || typeof filter === "function") return;
   const { zone, version, payload } = filter;
-  // The other fields of a class instance may have another purpose.
-  const isIgnored = isPlainObject(filter)
-    ? Object.entries(filter).some(([name, value]) => value !== undefined && !Object.hasOwn(criteriaNames.names, name))
-    : (zone ?? version ?? payload) === undefined;
-  if (isIgnored) warnOnce?.("a filter applies only the fields zone, version and payload, and ignores everything else");
+  if (hasIgnoredField(filter))
+    warnOnce?.("a filter applies only the fields zone, version and payload, and ignores everything else");
   if (hasNumber(zone) || hasNumber(version))
     warnOnce?.("a number in filter.zone or filter.version matches no instance");
   if (typeof payload !== "function" && !isPattern(payload))
     warnOnce?.(
       "filter.payload cannot compare a part that is not plain data, such as a Date or a RegExp; use a function",
     );
+}
+
+function hasIgnoredField(filter: object): boolean {
+  // The other fields of a class instance may have another purpose.
+  if (!isPlainObject(filter)) return !Object.keys(criteriaNames.names).some((name) => name in Object(filter));
+  for (const name in filter) if (!(name in criteriaNames.names) && fieldOf(filter, name) !== undefined) return true;
+  return false;
 }
 
 function hasNumber(criterion: Criterion | undefined): boolean {
@@ -123,8 +127,9 @@ function meets(instance: ServiceInstance, name: Label, criterion: Criterion, war
   const label = labelOf(instance.payload, name);
   if (label === undefined) return false;
   if (typeof criterion === "string") return label === criterion;
+  if (typeof criterion === "function") return passes(criterion, label, warnOnce);
   checkCriterion(name, criterion, "pick");
-  return typeof criterion === "function" ? passes(criterion, label, warnOnce) : criterion.includes(label);
+  return criterion.includes(label);
 }
 
 function contains(value: unknown, pattern: unknown): boolean {

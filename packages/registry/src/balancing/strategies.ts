@@ -108,6 +108,8 @@ export function sticky(): Strategy {
 function keyText({ key, ownKey, warnOnce }: PickContext): string {
   const given: unknown = key ?? ownKey;
   if (typeof given === "string") return given;
+  if (Buffer.isBuffer(given)) return given.toString("latin1");
+  // oxlint-disable-next-line typescript/no-base-to-string -- the default form is detected below
   const text = typeof given !== "function" && typeof given?.toString === "function" ? String(given) : "NaN";
   if (!/^NaN$|^Invalid Date$|\[object /.test(text)) return text;
   warnOnce?.("all keys without a string form, such as an object, a promise or NaN, go to one instance");

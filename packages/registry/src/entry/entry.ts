@@ -1,3 +1,4 @@
+import { types } from "node:util";
 import { InvalidArgumentError } from "@quorate/core";
 import {
   DecodedSize,
@@ -210,8 +211,9 @@ const stringOrNumber = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.e+-]*/gi;
 function jsonOf(payload: unknown, path: string, op: string): unknown {
   let issue: ValueIssue;
   try {
-    const text = JSON.stringify(payload) ?? "null";
-    const message = text === "{}" ? issueIfWrittenEmpty(payload) : undefined;
+    const text = JSON.stringify(payload ?? null);
+    const message = text === "{}" || types.isPromise(payload) ? issueIfWrittenEmpty(payload) : undefined;
+    // This throws if JSON has no text for the payload, as for a function.
     if (message === undefined) return JSON.parse(text) as unknown;
     issue = { message, path: [] };
   } catch {

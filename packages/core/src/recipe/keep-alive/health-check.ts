@@ -63,6 +63,8 @@ export interface HealthHistory {
   readonly failures: number;
   /** The number of consecutive passed checks. */
   readonly successes: number;
+  /** Whether a result that looks like a failure has been logged. */
+  readonly hasWarnedOfResult?: boolean;
 }
 
 const noHistory: HealthHistory = { isHealthy: undefined, failures: 0, successes: 0 };
@@ -71,10 +73,10 @@ function withResult(before: HealthHistory, hasPassed: boolean, options: HealthCh
   const { failureThreshold = 1, successThreshold = 1 } = options;
   if (hasPassed) {
     const successes = before.successes + 1;
-    return { isHealthy: successes >= successThreshold || before.isHealthy, failures: 0, successes };
+    return { ...before, isHealthy: successes >= successThreshold || before.isHealthy, failures: 0, successes };
   }
   const failures = before.failures + 1;
-  return { isHealthy: before.isHealthy === true && failures < failureThreshold, failures, successes: 0 };
+  return { ...before, isHealthy: before.isHealthy === true && failures < failureThreshold, failures, successes: 0 };
 }
 
 /** A check that flaps logs at most one warning of its results in this time. */
@@ -96,7 +98,6 @@ export class HealthGate {
   readonly #mayLogLaterError = warningLimiter(warningIntervalMs);
   /** Unset until the node is first healthy: the warning of a warm-up must not hide a failure soon after the start. */
   #mayWarn: ((nowMs: number) => boolean) | undefined;
-  #hasWarnedOfResult = false;
   readonly #stop = new AbortController();
 
   /** @throws InvalidArgumentError */
@@ -188,8 +189,8 @@ export class HealthGate {
       const check = async (inner: AbortSignal): Promise<HealthCheckResult> => this.#options.check(inner);
       const result = await withDeadlineSignal({ signal, timeoutMs }, { op: "healthCheck" }, check);
       if (result === false) return "returned-false";
-      if (!this.#hasWarnedOfResult && looksFailed(result)) {
-        this.#hasWarnedOfResult = true;
+      if (this.#history.hasWarnedOfResult !== true && looksFailed(result)) {
+        this.#history = { ...this.#history, hasWarnedOfResult: true };
         const advice = "return false or throw to fail it";
         this.#logger.warn(
           `the health check of ${this.#path} passes although its result looks like a failure; ${advice}`,
