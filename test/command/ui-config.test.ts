@@ -91,14 +91,22 @@ describe.skipIf(!hasChromium)("the configuration view in Chromium", () => {
     const [name, history] = ["orders/features/beta", `${path}/orders/features/.history`];
     const box = ui.page.getByRole("checkbox", { name: "Keep a history" });
     const versions = ui.page.getByRole("list", { name: "Versions" });
+    const dialog = ui.page.getByRole("dialog");
+    const saveWarns = async (): Promise<boolean> => {
+      await ui.page.getByRole("button", { name: "Save…" }).click();
+      const text = await dialog.innerText();
+      await dialog.getByRole("button", { name: "Save" }).click();
+      await dialog.waitFor({ state: "detached" });
+      return text.includes("No history is kept");
+    };
     await (await edit(name)).fill("true");
-    await ui.confirm("Save…", "Save");
+    expect(await saveWarns()).toBe(true);
     expect([await textOf(name), await client.exists(history)]).toEqual(["true", undefined]);
 
     await versions.getByText("1", { exact: true }).waitFor();
     await (await edit(name)).fill("false");
     await box.check();
-    await ui.confirm("Save…", "Save");
+    expect(await saveWarns()).toBe(false);
     expect([await textOf(name), await client.children(history)]).toEqual(["false", ["beta"]]);
 
     await versions.getByText("2", { exact: true }).waitFor();

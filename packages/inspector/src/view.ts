@@ -397,6 +397,8 @@ export interface ConfigVersion {
   readonly missingPackage?: string;
   /** Only on the newest version: the znode looks like a nested Spring property, and has no history. */
   readonly springEntry?: true;
+  /** Only on the newest version: the znode is one of Kafka's, for which an edit starts no history. */
+  readonly kafkaEntry?: true;
 }
 
 export type ConfigFormat = "json" | "yaml" | "toml" | "properties" | "text";

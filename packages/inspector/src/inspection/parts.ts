@@ -7,9 +7,16 @@ export { type Checked, checkTree } from "./diagnosis/check-tree.ts";
 export { serverProblems } from "./diagnosis/diagnose.ts";
 export { configFormats, formatOfName, formatsOfText, storedFormats } from "./formats/detect-format.ts";
 export { describeJsonError } from "./formats/json-syntax.ts";
-export { type SpringEntry, springEntryAt } from "./formats/spring-entry.ts";
 export { type ConfigWrite, formatOfWrite, parseProblem, type TextProblem, writeProblem } from "./formats/validate.ts";
 export { isContender, type LockState, locksAt } from "./layouts/lock-state.ts";
+export {
+  type HistoryHazard,
+  historyHazardAt,
+  kafkaBrokerCounter,
+  kafkaNamesDirectory,
+  type SpringEntry,
+  springEntryAt,
+} from "./other-programs.ts";
 export { type Scan, scanItems } from "./scan.ts";
 export { fourLetterWord, type ServerQuery, WordForbiddenError } from "./servers/four-letter-word.ts";
 export {

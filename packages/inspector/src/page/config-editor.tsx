@@ -60,17 +60,21 @@ export function ConfigEditor({ path, newest, close, done }: EditorProps): JSX.El
     // The user has cancelled, or has typed more.
     if (area.current === null || text.value !== typed) return;
     problem.value = "";
+    const protectSpring = newest.springEntry && !isKept.value;
     confirmChange({
       title: `Save a new version of ${path}?`,
       text: `These are the changes to version ${base.version}. Every process that watches this configuration applies the change immediately.`,
       details: (
         <>
           {warning !== undefined && <p class="trouble">{warning}</p>}
+          {(protectSpring || newest.kafkaEntry) && (
+            <p class="trouble">No history is kept, so you cannot roll back to the old value.</p>
+          )}
           <DiffLines lines={lines} />
         </>
       ),
       verb: "Save",
-      change: { ...change, text: inLayoutOf(base.text, typed), protectSpring: newest.springEntry && !isKept.value },
+      change: { ...change, text: inLayoutOf(base.text, typed), protectSpring },
       outcome: `Saved a new version of ${path}.`,
       done: () => {
         close();

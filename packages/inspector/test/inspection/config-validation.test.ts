@@ -110,3 +110,11 @@ test("edit-config with protectSpring starts no history, but continues one that a
   await inspection.change({ do: "roll-back-config", path, version: 1 });
   expect(await textAt(path)).toBe("WARN");
 });
+
+test("edit-config starts no history among Kafka's topics, and configVersions() says so", async () => {
+  const path = "/kafka/brokers/topics/config";
+  for (const one of ["/kafka/brokers/seqid", path]) await client.create(one, "{}", { parents: true });
+  expect(await inspection.configVersions(path)).toMatchObject([{ kafkaEntry: true }]);
+  await inspection.change({ do: "edit-config", path, text: "[1]", version: 0 });
+  expect([await textAt(path), await client.children("/kafka/brokers/topics")]).toEqual(["[1]", ["config"]]);
+});

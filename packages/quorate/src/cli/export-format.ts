@@ -1,9 +1,11 @@
 import { getHeapStatistics } from "node:v8";
-import { LimitError, parseJson } from "@quorate/core/internal";
+import { type Client, openAcl } from "@quorate/core";
+import { chrootOf, LimitError, parseJson } from "@quorate/core/internal";
 import { describeJsonError } from "@quorate/inspector/parts";
 import { parseAclEntry } from "./acl-text.ts";
 import { UsageError } from "./exit-status.ts";
 import type { InputLimit } from "./input.ts";
+import { safeLine } from "./safe-text.ts";
 
 export const exportFormat = "quorate-tree-1";
 
@@ -66,7 +68,8 @@ function checkNode(node: Partial<ExportedNode> | null, index: number): void {
   const dataBytes = Buffer.byteLength(node.data ?? "", node.encoding ?? "utf8");
   // The base64 length includes line breaks, so allow some slack. The client enforces the exact limit.
   if ((node.path ?? "").length + dataBytes > (node.encoding === undefined ? 1 : 1.1) * maxZnodeBytes) {
-    throw new UsageError(`node ${index} of the export exceeds the size limit of ${maxZnodeBytes} bytes`);
+    const name = JSON.stringify(node.path?.slice(0, 200));
+    throw new UsageError(`node ${index} of the export exceeds the size limit of ${maxZnodeBytes} bytes: ${name}`);
   }
   if (node.encoding === "base64" && typeof node.data === "string" && !isBase64(node.data))
     throw new UsageError(`node ${index} of the export (${JSON.stringify(node.path)}): data is not base64`);
@@ -81,6 +84,20 @@ function isBase64(text: string): boolean {
   const bare = text.replace(/[\r\n]/g, "").replace(/={0,2}$/, "");
   const urlSafe = bare.replaceAll("+", "-").replaceAll("/", "_");
   return Buffer.from(bare, "base64").toString("base64url") === urlSafe;
+}
+
+/** Describes a znode that exceeds the request size limit when `import` creates it at `path`. */
+export function sizeProblem(client: Client, path: string, node: ExportedNode): string | undefined {
+  const ids = (node.acl?.map(parseAclEntry) ?? openAcl).map(({ id }) => id.scheme + id.id);
+  const textBytes = Buffer.byteLength((chrootOf(client) ?? "") + path + ids.join(""));
+  // The header, three lengths and the mode; and two lengths and the permissions for each entry of the ACL.
+  const bytes = 24 + 12 * ids.length + textBytes + (dataOf(node)?.length ?? 0);
+  return bytes > maxZnodeBytes ? `${safeLine(path)} exceeds the request limit of ${maxZnodeBytes} bytes` : undefined;
+}
+
+/** The server replaces a password's hash with `x` for a client without the admin permission. */
+export function hasHiddenHashes(nodes: readonly ExportedNode[]): boolean {
+  return nodes.some(({ acl }) => acl?.some((entry) => /^digest:[^:]*:x:/.test(entry)));
 }
 
 export function dataOf({ data, encoding }: ExportedNode): Uint8Array | null {

@@ -1,8 +1,8 @@
 import type { Client, Stat, Znode } from "@quorate/core";
 import { historyName, historyPathOf, joinPath, nodeName, parentPath, validatePath } from "@quorate/core/internal";
 import { ignoreNoNode } from "@quorate/core/recipe";
-import { CommandError, ExitStatus } from "./exit-status.ts";
-import { dataOf, type ExportedNode, type ExportedTree } from "./export-format.ts";
+import { CommandError, ExitStatus, UsageError } from "./exit-status.ts";
+import { dataOf, type ExportedNode, type ExportedTree, sizeProblem } from "./export-format.ts";
 import { safeLine } from "./safe-text.ts";
 import { inBatches } from "./subtree.ts";
 
@@ -32,7 +32,7 @@ export interface ImportStep {
 /**
  * Compares an export with the tree, and writes nothing.
  *
- * @throws InvalidArgumentError on an invalid path; CommandError on a conflict; the errors of any read
+ * @throws InvalidArgumentError on an invalid path; UsageError if a znode is too large; CommandError on a conflict; the errors of any read
  */
 export async function planImport(client: Client, tree: ExportedTree, options: PlanOptions): Promise<ImportStep[]> {
   const { root = tree.root, overwrite, skip, signal } = options;
@@ -54,8 +54,10 @@ export async function planImport(client: Client, tree: ExportedTree, options: Pl
     const verb = updates.length === 1 ? "exists" : "exist";
     throw conflict(`${listPaths(updates)} ${verb} with different data; use --overwrite or --skip`);
   }
-  for (const { path, done } of steps) {
-    if (done !== "created" || (byPath.get(parentPath(path))?.stat?.ephemeralOwner ?? 0n) === 0n) continue;
+  for (const { path, node } of steps.filter(({ done }) => done === "created")) {
+    const problem = sizeProblem(client, path, node);
+    if (problem !== undefined) throw new UsageError(`${problem}; nothing was written`);
+    if ((byPath.get(parentPath(path))?.stat?.ephemeralOwner ?? 0n) === 0n) continue;
     throw conflict(`cannot create ${safeLine(path)}, because its parent is ephemeral`);
   }
   await inBatches(updates, async (step) => {

@@ -1,5 +1,6 @@
 import { type Client, NodeExistsError } from "@quorate/core";
-import { hasUnknownOutcome, joinPath, nodeName, parentPath } from "@quorate/core/internal";
+import { chrootOf, hasUnknownOutcome, joinPath, nodeName, parentPath } from "@quorate/core/internal";
+import { kafkaBrokerCounter, kafkaNamesDirectory } from "@quorate/inspector/parts";
 import { parseAclEntry } from "./acl-text.ts";
 import { CommandError, ExitStatus, statusOfError } from "./exit-status.ts";
 import { dataOf, type ExportedTree } from "./export-format.ts";
@@ -139,7 +140,13 @@ async function continueNumbering(client: Client, created: readonly string[], opt
       `${safeLine(contender)} was ephemeral and is now persistent; delete such znodes, or they will hold their locks forever`,
     );
   }
+  const chroot = chrootOf(client) ?? "";
+  for (const path of created.filter((one) => kafkaBrokerCounter.test(chroot + one)))
+    warn(
+      `the version of ${safeLine(path)} restarts at 0, so Kafka would give a new broker an id that is in use, and lose messages`,
+    );
   for (const [parent, next] of nextSequenceNumbers(created)) {
+    if (kafkaNamesDirectory.test(parent === "/" ? chroot : chroot + parent)) continue;
     const isContinued =
       dryRun === true ? next <= maxSteps : await attempt(() => advanceCounter(client, parent, next, signal));
     if (isContinued) continue;

@@ -1,16 +1,49 @@
-import { type Acl, type ConnectOptions, type Driver, openAcl, Permission, wireDriver } from "@quorate/core";
+import {
+  type Acl,
+  type Client,
+  type ConnectOptions,
+  type Driver,
+  openAcl,
+  Permission,
+  wireDriver,
+} from "@quorate/core";
 import { catchNoAuth, historyName, parentPath } from "@quorate/core/internal";
+import { ignoreNoNode } from "@quorate/core/recipe";
 import type { Output } from "./output.ts";
 import { safeLine } from "./safe-text.ts";
+import type { SubtreeNode } from "./subtree.ts";
 
-/** Bounds the extra requests of a large import. */
-const maxParents = 100;
+/** Bounds the extra requests of a large import or export. */
+const maxAclReads = 100;
 /** A private copy, which distinguishes the default from an open ACL that the user or an export asked for. */
 const defaultAcl = [...openAcl];
 const remedy =
   "protect the open znodes with quorate acl --set, and start quorate with a --default-acl that includes the services, or with --default-acl open";
 
 const isOpen = ({ id, perms }: Acl): boolean => id.scheme === "world" && (perms | Permission.admin) === Permission.all;
+
+/**
+ * Returns the path of a protected znode, if a sample of the subtree has one. Siblings share their parent's weight, so
+ * that a large directory does not push a small one out of the sample.
+ *
+ * @param nodes parents before their children
+ */
+export async function findProtected(
+  client: Client,
+  nodes: readonly SubtreeNode[],
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  const shares = new Map<string, number>();
+  const weighted = nodes.map(({ path, depth, stat }) => {
+    const weight = depth === 0 ? 1 : (shares.get(parentPath(path)) ?? 0);
+    shares.set(path, weight / stat.numChildren);
+    return { path, weight };
+  });
+  const sample = weighted.sort((a, b) => b.weight - a.weight).slice(0, maxAclReads);
+  const acls = await Promise.all(sample.map(({ path }) => ignoreNoNode(client.getAcl(path, { signal }))));
+  // An import never creates the root.
+  return sample.find(({ path }, index) => path !== "/" && acls[index]?.acl.some(isOpen) === false)?.path;
+}
 
 /**
  * Returns options with which a client warns once if its default ACL leaves a znode open below a protected one. They
@@ -24,7 +57,7 @@ export function warnOfOpenZnodes(out: Pick<Output, "warn">, chroot: string): Con
     const session = driver.open(options, events);
     const request = session.request.bind(session);
     const checkParent = async (path: string): Promise<void> => {
-      if (hasWarned || checked.has(path) || checked.size >= maxParents) return;
+      if (hasWarned || checked.has(path) || checked.size >= maxAclReads) return;
       checked.add(path);
       const parent = await catchNoAuth(request({ op: "getAcl", path }));
       if (hasWarned || (parent !== "unreadable" && parent.acl.some(isOpen))) return;

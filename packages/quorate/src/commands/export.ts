@@ -1,9 +1,15 @@
 import type { Command } from "commander";
 import { serverCommand, setConnectedAction } from "../cli/command.ts";
-import { type ExportedNode, type ExportedTree, exportFormat } from "../cli/export-format.ts";
+import {
+  type ExportedNode,
+  type ExportedTree,
+  exportFormat,
+  hasHiddenHashes,
+  sizeProblem,
+} from "../cli/export-format.ts";
 import { toJson } from "../cli/output.ts";
 import { replaceFile } from "../cli/replace-file.ts";
-import { jsonData } from "../cli/safe-text.ts";
+import { jsonData, safeLine } from "../cli/safe-text.ts";
 import { kindOf } from "../cli/stat.ts";
 
 interface Options {
@@ -33,8 +39,9 @@ export function exportTree(): Command {
   );
   return setConnectedAction<[string?], Options>(command, async ({ client, out, signal }, [root = "/"], options) => {
     const { inBatches, readSubtree } = await import("../cli/subtree.ts");
+    const { findProtected } = await import("../cli/open-znodes.ts");
     const { aclText } = await import("../cli/acl-text.ts");
-    const { configOfReports, historyName, nodeName, parentPath } = await import("@quorate/core/internal");
+    const { configOfReports, historyName, joinPath, nodeName, parentPath } = await import("@quorate/core/internal");
     const { ignoreNoNode } = await import("@quorate/core/recipe");
     // The history of a znode named `x@instances` has the same path as the reports on `x`, but its entries are numbers.
     const isSkipped = (path: string): boolean =>
@@ -59,8 +66,15 @@ export function exportTree(): Command {
       return stored && { ...node, acl: stored.acl.map(aclText) };
     });
     const nodes = exported.filter((node) => node !== undefined);
-    if (nodes.some(({ acl }) => acl?.some((entry) => /^digest:[^:]*:x:/.test(entry))))
+    if (hasHiddenHashes(nodes))
       out.warn("the server hid password hashes, so an import would lock their users out; export with admin permission");
+    for (const node of nodes) {
+      const problem = sizeProblem(client, node.path === "" ? root : joinPath(root, node.path), node);
+      if (problem !== undefined) out.warn(`${problem}, so 'quorate import' will reject this export`);
+    }
+    const secured = options.acl === true || out.isJson ? undefined : await findProtected(client, kept, signal);
+    if (secured !== undefined)
+      out.note(`the export has no ACLs, so a copy of ${safeLine(secured)} will not be protected; --acl keeps them`);
     const text = toJson({ format: exportFormat, root, nodes } satisfies ExportedTree, 2);
     if (options.output === undefined) out.line(text);
     else {

@@ -1,6 +1,6 @@
 import { type Command, Option } from "commander";
 import { serverCommand, setConnectedAction } from "../cli/command.ts";
-import { exportLimit, parseExportedTree } from "../cli/export-format.ts";
+import { exportLimit, hasHiddenHashes, parseExportedTree } from "../cli/export-format.ts";
 import type { ImportAction } from "../cli/import-plan.ts";
 import { importNodes } from "../cli/import-tree.ts";
 import { readStdin } from "../cli/input.ts";
@@ -23,7 +23,7 @@ export function importTree(): Command {
       ],
       summary: "Create or update a subtree from JSON",
       details:
-        "Creates missing znodes and their parents, and never deletes anything. If a znode has different data, exits with status 4 and writes nothing, unless --overwrite or --skip is set. An overwritten configuration keeps its history, so 'config rollback' restores it. The import is not atomic: after a failure, it names the znodes that it wrote. Sequence counters and the versions of configurations with a history are restored, with a warning if that fails. Other versions restart at 0, and containers become persistent.",
+        "Creates missing znodes and their parents, and never deletes anything. If a znode has different data, exits with status 4 and writes nothing, unless --overwrite or --skip is set. An overwritten configuration keeps its history, so 'config rollback' restores it. The import is not atomic: after a failure, it names the znodes that it wrote. A sequence counter continues after the highest imported name, so that of an empty directory restarts at 0. The versions of configurations with a history are restored. A warning says if either fails. Other versions restart at 0, and containers become persistent.",
       examples: [
         ["import config.json", "import to the original path"],
         ["import config.json /staging/config --dry-run", "preview an import to another path"],
@@ -43,6 +43,8 @@ export function importTree(): Command {
     const tree = parseExportedTree(
       file === "-" ? decodeText(await readStdin(out, limit), what) : await readNamedText(file, what, limit),
     );
+    if (hasHiddenHashes(tree.nodes))
+      out.warn("the export has hidden password hashes, which lock their users out; export again with admin permission");
     const root = target ?? tree.root;
     const putting = importNodes(run.client, tree, {
       ...options,

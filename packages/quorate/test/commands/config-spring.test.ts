@@ -84,7 +84,7 @@ test.each([
   ["eu/banner", "two\nlines"],
 ])("config set %s %j starts a history without a warning", async (key, text) => {
   const path = await stored(key, text);
-  expect(await config("set", path, text)).toMatchObject({ status: 0, stderr: "" });
+  expect(await config("set", path, text)).toMatchObject({ status: 0, stderr: expect.stringMatching(/^created .*\n$/) });
   expect(await client.exists(historyPathOf(path))).toBeDefined();
 });
 

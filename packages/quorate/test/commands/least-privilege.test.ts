@@ -55,6 +55,9 @@ test("export --acl warns only if the server has hidden the password hashes", asy
     status: 0,
     stderr: expect.stringContaining("warning: the server hid password hashes"),
   });
-  expect(await callAs("reader", "export", "/config")).toMatchObject({ status: 0, stderr: "" });
+  expect(await callAs("reader", "export", "/config")).toMatchObject({
+    status: 0,
+    stderr: expect.stringMatching(/^the export has no ACLs.*\n$/),
+  });
   expect(await callAs("admin", "export", "/config", "--acl")).toMatchObject({ status: 0, stderr: "" });
 });

@@ -4,9 +4,9 @@ import { historyPathOf, invalidArgument, joinPath } from "@quorate/core/internal
 import { type CallOptions, withDeadline } from "@quorate/core/recipe";
 import type { ConfigValidation, ConfigVersion } from "../../view.ts";
 import { configFormats, formatOfName, formatsOfText, storedFormats } from "../formats/detect-format.ts";
-import { springEntryAt } from "../formats/spring-entry.ts";
 import { parseProblem, type TextProblem, writeProblem } from "../formats/validate.ts";
 import type { ZnodeTree } from "../layouts/layout.ts";
+import { historyHazardAt } from "../other-programs.ts";
 import { ChangeRefusedError } from "./change-refused-error.ts";
 
 /** A history is read into memory in full. */
@@ -32,7 +32,7 @@ export function versionsOf(target: ConfigTarget, options: CallOptions): Promise<
   return withConfig("history", target, options, async (config, inner) => {
     const versions = await config.history(inner);
     const detected = await detectedFormat(target.path, config.value);
-    const springEntry = await springEntryAt(target.client, target.path, config.value, inner);
+    const hazard = await historyHazardAt(target.client, target.path, config.value, inner);
     let remaining = maxTotalLength;
     return versions.map(({ version, mzxid, time, author, value }, index) => {
       const text = (value ?? "").slice(0, Math.max(0, Math.min(maxLength, remaining)));
@@ -45,7 +45,8 @@ export function versionsOf(target: ConfigTarget, options: CallOptions): Promise<
         text,
         ...(text.length !== value?.length && { truncated: true }),
         ...(index === 0 && detected),
-        ...(index === 0 && springEntry && { springEntry: true }),
+        ...(index === 0 && hazard?.owner === "Spring" && { springEntry: true }),
+        ...(index === 0 && hazard?.owner === "Kafka" && hazard.isAvoided && { kafkaEntry: true }),
       };
     });
   });
@@ -125,7 +126,8 @@ function withConfig<T>(
     // A write is validated against the stored text and the history, which a lagging server may not have yet.
     if (op !== "history" && !validation?.dryRun) await client.sync(path, { ...inner, quorum: true });
     // The caller has seen a single value, but its history may have been started since.
-    const isProtected = op === "edit" && validation?.protectSpring && (await springEntryAt(client, path, "", inner));
+    const hazard = op === "edit" ? await historyHazardAt(client, path, "", inner) : undefined;
+    const isProtected = hazard?.owner === "Spring" ? validation?.protectSpring : hazard?.isAvoided;
     const history = isProtected ? undefined : ({ keep: "stored" } as const);
     // A deleted configuration can be restored from its history.
     const configOptions = { codec: "text", history, author, default: "", ...inner } as const;

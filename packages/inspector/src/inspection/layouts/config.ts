@@ -12,6 +12,7 @@ import {
   unknownStat,
 } from "@quorate/core/internal";
 import type { ConfigInstanceView, ConfigItem } from "../../view.ts";
+import { belongsToKafka } from "../other-programs.ts";
 import type { Layout, ZnodeTree } from "./layout.ts";
 import { memoize } from "./memoize.ts";
 import { listParticipants, truncate } from "./participant.ts";
@@ -39,7 +40,7 @@ export const configLayout: Layout<ConfigItem> = {
     const headPath = historyPathOf(path);
     const head = tree.get(headPath);
     const instances = instancesOf(path, znode, tree);
-    const isStored = znode !== missing && (head !== undefined || (isBelowConfig(znode) && !isKafkas(path, tree)));
+    const isStored = znode !== missing && (head !== undefined || (isBelowConfig(znode) && !belongsToKafka(path, tree)));
     if (!isStored && instances.length === 0) return undefined;
     const inState = (state: string): ConfigInstanceView[] => instances.filter((one) => one.state === state);
     const [rejected, behind, applied] = [inState("rejected"), inState("behind"), inState("applied")];
@@ -87,14 +88,4 @@ const parserFor = memoize(({ stat }) =>
 function isBelowConfig({ path, data, stat }: CachedNode): boolean {
   if (isRevokedHolder(data)) return false;
   return stat.dataLength > 0 && stat.ephemeralOwner === 0n && /(^|\/)config(\/|$)/.test(path);
-}
-
-/** Kafka stores its settings, and its users' credentials, in `config/<entity type>/<entity>`. */
-function isKafkas(path: string, tree: ZnodeTree): boolean {
-  const [, root = "", type] =
-    /^(.*?)\/config\/(topics|brokers|changes|users|clients|ips|client-metrics)\//.exec(path) ?? [];
-  if (type === undefined) return false;
-  // An application may have one of these two names.
-  if (type !== "users" && type !== "clients") return true;
-  return tree.children(root || "/").includes("brokers") || tree.children(`${root}/config`).includes("changes");
 }

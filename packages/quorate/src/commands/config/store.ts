@@ -2,7 +2,7 @@ import { gzipSync } from "node:zlib";
 import { type Codec, type ConfigVersion, ConfigWatcher } from "@quorate/config";
 import { type Client, NoNodeError } from "@quorate/core";
 import { decompress, historyPathOf, utf8 } from "@quorate/core/internal";
-import { type ConfigFormat, configFormats, type SpringEntry } from "@quorate/inspector/parts";
+import { type ConfigFormat, configFormats, type HistoryHazard } from "@quorate/inspector/parts";
 import { type Command, Option } from "commander";
 import { parseCount } from "../../cli/option-values.ts";
 import type { Output } from "../../cli/output.ts";
@@ -34,8 +34,8 @@ interface OpenOptions {
   readonly fallback?: string;
   /** Accept stored data that is not text, for commands that replace it. */
   readonly isLenient?: boolean;
-  /** Spring cannot start with a history among its log levels, so only `--keep` starts one there. */
-  readonly entry?: SpringEntry;
+  /** Where a history is known to stop another program, only `--keep` starts one. */
+  readonly hazard?: HistoryHazard | undefined;
 }
 
 /** Opens a configuration as text, with its history. */
@@ -43,11 +43,11 @@ export function openConfig(
   client: Client,
   path: string,
   { keep, author }: Partial<ConfigOptions>,
-  { signal, fallback, isLenient = false, entry }: OpenOptions,
+  { signal, fallback, isLenient = false, hazard }: OpenOptions,
 ): Promise<ConfigWatcher<string>> {
   const codec = textCodec(isLenient);
   const missing = fallback === undefined ? {} : { default: fallback };
-  const history = entry === "log-level" && keep === undefined ? undefined : ({ keep: keep ?? "stored" } as const);
+  const history = hazard?.isAvoided && keep === undefined ? undefined : ({ keep: keep ?? "stored" } as const);
   return ConfigWatcher.open(client, path, { codec, history, author, signal, ...missing });
 }
 

@@ -2,8 +2,7 @@ import { createReadStream, existsSync } from "node:fs";
 import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
-import { historyPathOf } from "@quorate/core/internal";
-import { formatOfName, formatOfWrite, type SpringEntry, springEntryAt } from "@quorate/inspector/parts";
+import { formatOfName, formatOfWrite } from "@quorate/inspector/parts";
 import { type Command, Option } from "commander";
 import { awaitWrite, runConnected, serverCommand, setAction, setConnectedAction } from "../../cli/command.ts";
 import type { ConnectionOptions } from "../../cli/connection.ts";
@@ -11,11 +10,11 @@ import { CommandError, ExitStatus, UsageError } from "../../cli/exit-status.ts";
 import { inputData, readUpTo } from "../../cli/input.ts";
 import { decodeText } from "../../cli/input-text.ts";
 import { parseCount, parseDuration } from "../../cli/option-values.ts";
-import type { Output } from "../../cli/output.ts";
 import { checkRecipePath } from "../../cli/recipe-path.ts";
 import { safeLine } from "../../cli/safe-text.ts";
 import { spawnEditor } from "../../cli/spawn.ts";
-import { commandLine, finishWrite, reportingIds } from "./rollout.ts";
+import { historyEffect } from "./history-effect.ts";
+import { finishWrite, reportingIds } from "./rollout.ts";
 import { loadSchema } from "./schema.ts";
 import { addConfigOptions, type ConfigOptions, openConfig, requireConfigOrHistory } from "./store.ts";
 import { assertWritable, detectFormat, fallbackFormat, restoringWrite } from "./validation.ts";
@@ -98,8 +97,8 @@ export function setConfig(): Command {
     await runConnected(run, options, async (connected) => {
       const { client } = connected;
       await checkRecipePath(client, path, "config", { signal });
-      const entry = await springEntryAt(client, path, text, { signal });
-      await using watcher = await openConfig(client, path, options, { signal, fallback: "", isLenient: true, entry });
+      const { hazard, report } = await historyEffect(connected, command, path, text);
+      await using watcher = await openConfig(client, path, options, { signal, fallback: "", isLenient: true, hazard });
       await validate(watcher.value);
       // checkRecipePath() has synced with the quorum, so this is not the old version of a lagging server.
       const current = watcher.version;
@@ -107,20 +106,10 @@ export function setConfig(): Command {
         return await finishWrite(connected, command, watcher, current, { text: "unchanged" });
       const ids = await reportingIds(connected, command, path);
       const written = await awaitWrite(watcher.set(text, { signal, version }), "whether it was written");
-      reportSpringEntry(out, command, path, entry);
+      report(written);
       await finishWrite(connected, command, watcher, written, { ids, isCreated: written.version === 0 });
     });
   });
-}
-
-/** Says that a write started no history, or how to delete the history that it started. */
-function reportSpringEntry(out: Output, command: Command, path: string, entry: SpringEntry): void {
-  if (entry === "log-level" && command.getOptionValue("keep") === undefined) {
-    if (!out.isJson) out.note("kept no history, because Spring cannot start with one here; --keep starts one");
-  } else if (entry !== undefined) {
-    const repair = safeLine(commandLine(command, ["delete", historyPathOf(path), "--recursive"]));
-    out.warn(`the new history can keep Spring from starting; with Spring, use 'quorate set', and run: ${repair}`);
-  }
 }
 
 function isFileName(text: string, write: Parameters<typeof formatOfWrite>[0]): boolean {
@@ -153,8 +142,8 @@ export function editConfig(): Command {
     const assertValid = await loadSchema(options.schema, run);
     await checkRecipePath(client, path, "config", { signal });
     const stored = decodeText((await client.get(path, { signal })).data ?? new Uint8Array(), "the text");
-    const entry = await springEntryAt(client, path, stored, { signal });
-    await using watcher = await openConfig(client, path, options, { signal, fallback: "", isLenient: true, entry });
+    const { hazard, report } = await historyEffect(run, command, path, stored);
+    await using watcher = await openConfig(client, path, options, { signal, fallback: "", isLenient: true, hazard });
     // The znode may be recreated while the editor is open, so its version number alone is not enough.
     const { version } = watcher;
     const before = version.value;
@@ -173,7 +162,7 @@ export function editConfig(): Command {
         await assertValid?.(write, "the text");
         ids = await reportingIds(run, command, path);
         written = await awaitWrite(watcher.set(text, { version, signal }), "whether it was written");
-        reportSpringEntry(out, command, path, entry);
+        report(written);
       }
       await file.remove().catch(() => out.warn(`could not delete ${file.path}`));
     } catch (error) {

@@ -1,0 +1,86 @@
+/**
+ * What Quorate knows about the trees of Spring, Kafka and Solr, so that it neither damages nor misreads them.
+ *
+ * @module
+ */
+
+import type { Client } from "@quorate/core";
+import { catchNoAuth, chrootOf, historyPathOf, joinPath, parentPath } from "@quorate/core/internal";
+import type { CallOptions } from "@quorate/core/recipe";
+import { formatsOfText } from "./formats/detect-format.ts";
+import type { ZnodeTree } from "./layouts/layout.ts";
+
+/** A program that lists a znode's directory, and misreads a history there. */
+export interface HistoryHazard {
+  readonly owner: "Spring" | "Kafka";
+  /** True if the znode has no history yet, and the owner is known to fail with one. */
+  readonly isAvoided: boolean;
+  /** The subtree whose deletion repairs the owner. */
+  readonly harmfulPath: string;
+}
+
+export async function historyHazardAt(
+  client: Client,
+  path: string,
+  text: string,
+  options: CallOptions,
+): Promise<HistoryHazard | undefined> {
+  if (await isKafkaEntry(client, path, options)) {
+    const isAvoided = (await catchNoAuth(client.exists(historyPathOf(path), options))) === undefined;
+    // Kafka also fails on an empty `.history`.
+    return { owner: "Kafka", isAvoided, harmfulPath: parentPath(historyPathOf(path)) };
+  }
+  const entry = await springEntryAt(client, path, text, options);
+  return entry && { owner: "Spring", isAvoided: entry === "log-level", harmfulPath: historyPathOf(path) };
+}
+
+export type SpringEntry = "log-level" | "other" | undefined;
+
+/**
+ * Recognizes a single value without a history in a directory of a Spring context. Spring would bind a history there as
+ * more entries of a map. The name's extension does not count, because a logger's name can end in `.properties`.
+ */
+export async function springEntryAt(
+  client: Client,
+  path: string,
+  text: string,
+  options: CallOptions,
+): Promise<SpringEntry> {
+  const [, key] = /\/config\/[^/]+(\/[^/]+\/.+)/.exec(`${chrootOf(client) ?? ""}${path}`) ?? [];
+  if (key === undefined || text.trim().includes("\n") || formatsOfText(text).length > 0) return undefined;
+  if ((await client.exists(historyPathOf(path), options)) !== undefined) return undefined;
+  // Only Spring Boot's own property, for the root logger or a Java package.
+  return /^\/logging[./]level\/(root$|ROOT$|(com|org|io|net)([./]|$))/.test(key) ? "log-level" : "other";
+}
+
+/** Kafka's controller parses every child of `brokers/topics` and `brokers/ids`. Only Kafka has `brokers/seqid`. */
+async function isKafkaEntry(client: Client, path: string, options: CallOptions): Promise<boolean> {
+  if (!/\/brokers\/(topics|ids)\/[^/]+$/.test(`${chrootOf(client) ?? ""}${path}`)) return false;
+  const directory = parentPath(path);
+  // This chroot hides `seqid`.
+  if (directory === "/") return true;
+  return (await catchNoAuth(client.exists(joinPath(parentPath(directory), "seqid"), options))) !== undefined;
+}
+
+/** Kafka stores its settings, and its users' credentials, in `config/<entity type>/<entity>`. */
+export function belongsToKafka(path: string, tree: ZnodeTree): boolean {
+  // A topic may be named `config`.
+  const [, brokers] = /^(.*\/brokers)\/topics\//.exec(path) ?? [];
+  if (brokers !== undefined && tree.children(brokers).includes("seqid")) return true;
+  const [, root = "", type] =
+    /^(.*?)\/config\/(topics|brokers|changes|users|clients|ips|client-metrics)\//.exec(path) ?? [];
+  if (type === undefined) return false;
+  // An application may have one of these two names.
+  if (type !== "users" && type !== "clients") return true;
+  return tree.children(root || "/").includes("brokers") || tree.children(`${root}/config`).includes("changes");
+}
+
+/** Kafka takes the next broker id from the version of this znode. */
+export const kafkaBrokerCounter: RegExp = /\/brokers\/seqid$/;
+
+/** The children of these directories are named by Kafka's users, so trailing digits are not sequence numbers. */
+export const kafkaNamesDirectory: RegExp =
+  /\/(brokers\/topics|admin\/delete_topics|config\/(topics|users|clients)|kafka-acl(-extended\/prefixed)?\/\w+)$/;
+
+/** Solr keeps a request in this queue while it works on it, which can take hours. */
+export const solrWorkDirectory: RegExp = /\/overseer\/collection-queue-work$/;

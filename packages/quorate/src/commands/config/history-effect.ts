@@ -1,0 +1,38 @@
+import { catchNoAuth, historyPathOf, parentPath } from "@quorate/core/internal";
+import { type HistoryHazard, historyHazardAt } from "@quorate/inspector/parts";
+import type { Command } from "commander";
+import type { Connected } from "../../cli/command.ts";
+import { safeLine } from "../../cli/safe-text.ts";
+import { commandLine } from "./rollout.ts";
+
+/** What a write's history means for the programs that list the znode's directory. */
+export interface HistoryEffect {
+  readonly hazard: HistoryHazard | undefined;
+  /** Says that the write started no history, or how to delete the history that it started. */
+  readonly report: (written: { readonly version: number }) => void;
+}
+
+export async function historyEffect(
+  run: Connected,
+  command: Command,
+  path: string,
+  text: string,
+): Promise<HistoryEffect> {
+  const { client, out, signal } = run;
+  const hazard = await historyHazardAt(client, path, text, { signal });
+  const directory = parentPath(historyPathOf(path));
+  const isFirst = (await catchNoAuth(client.exists(directory, { signal }))) === undefined;
+  const report: HistoryEffect["report"] = ({ version }) => {
+    if (hazard?.isAvoided && command.getOptionValue("keep") === undefined) {
+      if (!out.isJson)
+        out.note(`kept no history, because ${hazard.owner} cannot start with one here; --keep starts one`);
+    } else if (hazard !== undefined) {
+      const { owner, harmfulPath } = hazard;
+      const repair = safeLine(commandLine(command, ["delete", harmfulPath, "--recursive"]));
+      out.warn(`the history can keep ${owner} from starting; with ${owner}, use 'quorate set', and run: ${repair}`);
+    } else if (isFirst && version > 0 && !out.isJson) {
+      out.note(`created ${safeLine(directory)}; if another program lists its parent, delete it and use 'quorate set'`);
+    }
+  };
+  return { hazard, report };
+}

@@ -1,0 +1,149 @@
+/** The command beside the trees of Kafka, Solr and unknown programs. `test/interop/kafka.test.ts` runs the real Kafka. */
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { type Client, readAcl } from "@quorate/core";
+import type { EmbeddedServer } from "@quorate/testing";
+import { afterEach, describe, expect, test, vi } from "vitest";
+import { eventually } from "../../../../test/support/eventually.ts";
+import { skipWithout } from "../../../../test/support/platform.ts";
+import { useClient } from "../../../../test/support/use-server.ts";
+import { type Called, call } from "../support/call.ts";
+
+let server: EmbeddedServer;
+let client: Client;
+let file: string;
+
+useClient(
+  async (scene) => {
+    ({ server, client } = scene);
+    file = join(scene.directory, "export.json");
+    await store("/kafka/brokers/seqid", "/kafka/brokers/topics/orders", "/kafka/brokers/ids/1");
+  },
+  { scope: "test" },
+);
+
+afterEach(() => {
+  vi.unstubAllEnvs();
+});
+
+const topics = "/kafka/brokers/topics";
+const quorate = (...args: readonly string[]): Promise<Called> => call(args, server);
+const textOf = async (path: string): Promise<string> => Buffer.from((await client.get(path)).data ?? []).toString();
+const keptNone = expect.stringMatching(/^kept no history, because Kafka .*--keep/);
+const silent = { status: 0, stderr: "" };
+
+async function store(...paths: readonly string[]): Promise<void> {
+  for (const path of paths) await client.create(path, "{}", { parents: true });
+}
+
+describe("a write among Kafka's znodes", () => {
+  test.for([
+    ["", `${topics}/orders`],
+    ["", "/kafka/brokers/ids/1"],
+    ["/kafka", "/brokers/topics/orders"],
+    ["/kafka/brokers", "/topics/orders"],
+    [topics, "/orders"],
+  ] as const)("config set in the chroot %j starts no history for %s", async ([chroot, path]) => {
+    const called = await quorate("config", "set", path, '{"a":1}', "--connect", server.connectString + chroot);
+    expect(called).toMatchObject({ status: 0, stderr: keptNone });
+    expect(await textOf(chroot + path)).toBe('{"a":1}');
+    expect([await client.children(topics), await client.children("/kafka/brokers/ids")]).toEqual([["orders"], ["1"]]);
+  });
+
+  test("config edit starts no history for a topic", async () => {
+    skipWithout("POSIX commands");
+    vi.stubEnv("VISUAL", "printf [1] >");
+    expect(await quorate("config", "edit", `${topics}/orders`)).toMatchObject({ status: 0, stderr: keptNone });
+    expect([await textOf(`${topics}/orders`), await client.children(topics)]).toEqual(["[1]", ["orders"]]);
+  });
+
+  test("config set warns of a topic's history at each write, with a repair that leaves only topics", async () => {
+    const first = await quorate("config", "set", `${topics}/orders`, "[1]", "--keep=5");
+    const second = await quorate("config", "set", `${topics}/orders`, "[2]");
+    expect(second.stderr).toBe(first.stderr);
+    expect(await client.children(`${topics}/.history/orders`)).toHaveLength(3);
+    const [, repair = ""] = /^warning: .*Kafka.*run: quorate (.*)/.exec(first.stderr) ?? [];
+    expect(await quorate(...repair.split(" "))).toMatchObject({ status: 0 });
+    expect(await client.children(topics)).toEqual(["orders"]);
+  });
+
+  test("config set keeps a history in an application's own brokers/topics", async () => {
+    expect(await quorate("config", "set", "/app/brokers/topics/orders", "{}")).toMatchObject(silent);
+    expect(await client.children("/app/brokers/topics/.history")).toEqual(["orders"]);
+  });
+});
+
+describe("the first history of a directory", () => {
+  test("config set names it once beside an existing znode, and keeps it for a rollback", async () => {
+    await store("/app/a", "/app/b");
+    const { stderr } = await quorate("config", "set", "/app/a", "[1]");
+    expect(stderr).toMatch(/^created \/app\/\.history; .*'quorate set'\n$/);
+    expect(await quorate("config", "set", "/app/b", "[1]")).toMatchObject(silent);
+    expect([(await quorate("config", "rollback", "/app/a", "0")).status, await textOf("/app/a")]).toEqual([0, "{}"]);
+  });
+
+  test.for(["--quiet", "--json"])("config set %s does not name it", async (flag) => {
+    await store("/app/a");
+    expect(await quorate("config", "set", "/app/a", "[1]", flag)).toMatchObject(silent);
+  });
+});
+
+describe("a copy", () => {
+  async function copy(from: string, to: string, ...flags: readonly string[]): Promise<Called> {
+    await quorate("export", from, "-o", file);
+    return quorate("import", file, to, ...flags);
+  }
+
+  const importNodes = async (...nodes: readonly object[]): Promise<Called> => {
+    await writeFile(file, JSON.stringify({ format: "quorate-tree-1", root: "/copy", nodes }));
+    return quorate("import", file);
+  };
+
+  test.for(["--skip", "--dry-run"])("import %s warns of the broker ids, but not of a topic's digits", async (flag) => {
+    await store(`${topics}/orders-1700000000`, "/kafka/config/topics/orders-1700000000");
+    expect(await quorate("export", "/kafka")).toMatchObject(silent);
+    const stderr = expect.stringMatching(/^warning: the version of \/copy\/brokers\/seqid restarts.*Kafka.*\n$/);
+    expect(await copy("/kafka", "/copy", flag)).toMatchObject({ status: 0, stderr });
+  });
+
+  test("export names a protected znode after a large open directory, unless the export has ACLs", async () => {
+    await Promise.all(Array.from({ length: 300 }, (_, index) => client.create(`${topics}/${index}`)));
+    await store("/kafka/config/users/of/alice");
+    await client.setAcl("/kafka/config/users/of/alice", readAcl);
+    const { stderr } = await quorate("export", "/kafka");
+    expect(stderr).toMatch(/a copy of \/kafka\/config\/users\/of\/alice will not be protected; --acl/);
+    for (const flag of ["--acl", "--quiet", "--json"])
+      expect(await quorate("export", "/kafka", flag)).toMatchObject(silent);
+  });
+
+  test("import warns of hidden password hashes", async () => {
+    const called = await importNodes({ path: "", data: null, acl: ["digest:orders:x:r", "world:anyone:r"] });
+    expect(called).toMatchObject({ status: 0, stderr: expect.stringContaining("hidden password hashes") });
+  });
+
+  test.for([
+    [0, true],
+    [1, false],
+  ] as const)("export warns of a znode with %d bytes too many only if import rejects it", async ([extra, fits]) => {
+    await store("/big/a");
+    await client.set("/big/a", "x".repeat(1_048_575 - 47 - "/big/a".length + extra));
+    const exported = await quorate("export", "/big", "-o", file, "--quiet");
+    await client.delete("/big/a");
+    const imported = await quorate("import", file);
+    const stderr = fits ? "" : expect.stringContaining("/big/a");
+    expect([exported, imported]).toMatchObject([{ status: 0, stderr }, { stderr }]);
+    expect(imported.status === 0).toBe(fits);
+  });
+
+  test("import names a znode above the size limit", async () => {
+    const { status, stderr } = await importNodes({ path: "configs/model.bin", data: "x".repeat(1_100_000) });
+    expect([status, stderr]).toEqual([2, expect.stringContaining('"configs/model.bin"')]);
+  });
+});
+
+test("check reports a stalled queue of Curator, but not a request that Solr works on", async () => {
+  await store("/solr/overseer/collection-queue-work/qn-0000000000", "/app/jobs/qn-0000000000");
+  const statusOf = async (path: string) => (await quorate("check", path, "--stalled-after", "1ms")).status;
+  await eventually(async () => (await statusOf("/app")) === 1);
+  expect(await statusOf("/solr")).toBe(0);
+});
