@@ -75,12 +75,28 @@ export function belongsToKafka(path: string, tree: ZnodeTree): boolean {
   return tree.children(root || "/").includes("brokers") || tree.children(`${root}/config`).includes("changes");
 }
 
-/** Kafka takes the next broker id from the version of this znode. */
-export const kafkaBrokerCounter: RegExp = /\/brokers\/seqid$/;
+/**
+ * How an import damages Kafka's tree. The paths include the chroot.
+ *
+ * @param paths all znodes of the import
+ * @param created those that it creates
+ */
+export function importHazards(paths: readonly string[], created: readonly string[]): string[] {
+  // Kafka takes the next broker id from the version of `seqid`.
+  const counters = paths.filter((path) => path.endsWith("/brokers/seqid"));
+  return [
+    ...counters
+      .filter((path) => created.some((other) => other.startsWith(`${parentPath(path)}/`)))
+      .map((path) => `the version of ${path} is not restored, so Kafka can reuse a broker's id and lose messages`),
+    ...created
+      .filter((path) => /\/brokers\/(topics|ids)\/\.history$/.test(path))
+      .map((path) => `${path} keeps Kafka from starting; if Kafka uses this tree, delete that znode`),
+  ];
+}
 
 /** The children of these directories are named by Kafka's users, so trailing digits are not sequence numbers. */
 export const kafkaNamesDirectory: RegExp =
-  /\/(brokers\/topics|admin\/delete_topics|config\/(topics|users|clients)|kafka-acl(-extended\/prefixed)?\/\w+)$/;
+  /\/(brokers\/topics|admin\/delete_topics|config\/topics|kafka-acl(-extended\/prefixed)?\/\w+)$/;
 
 /** Solr keeps a request in this queue while it works on it, which can take hours. */
 export const solrWorkDirectory: RegExp = /\/overseer\/collection-queue-work$/;

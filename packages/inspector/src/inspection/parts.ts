@@ -12,7 +12,7 @@ export { isContender, type LockState, locksAt } from "./layouts/lock-state.ts";
 export {
   type HistoryHazard,
   historyHazardAt,
-  kafkaBrokerCounter,
+  importHazards,
   kafkaNamesDirectory,
   type SpringEntry,
   springEntryAt,

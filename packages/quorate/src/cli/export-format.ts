@@ -1,5 +1,5 @@
 import { getHeapStatistics } from "node:v8";
-import { type Client, openAcl } from "@quorate/core";
+import type { Client } from "@quorate/core";
 import { chrootOf, LimitError, parseJson } from "@quorate/core/internal";
 import { describeJsonError } from "@quorate/inspector/parts";
 import { parseAclEntry } from "./acl-text.ts";
@@ -88,7 +88,7 @@ function isBase64(text: string): boolean {
 
 /** Describes a znode that exceeds the request size limit when `import` creates it at `path`. */
 export function sizeProblem(client: Client, path: string, node: ExportedNode): string | undefined {
-  const ids = (node.acl?.map(parseAclEntry) ?? openAcl).map(({ id }) => id.scheme + id.id);
+  const ids = (node.acl ?? ["world:anyone:cdrwa"]).map((entry) => entry.replace(/:(.*):\w*$/, "$1"));
   const textBytes = Buffer.byteLength((chrootOf(client) ?? "") + path + ids.join(""));
   // The header, three lengths and the mode; and two lengths and the permissions for each entry of the ACL.
   const bytes = 24 + 12 * ids.length + textBytes + (dataOf(node)?.length ?? 0);

@@ -1,6 +1,6 @@
-import { type Client, NodeExistsError } from "@quorate/core";
+import { type Client, NodeExistsError, TooLargeError } from "@quorate/core";
 import { chrootOf, hasUnknownOutcome, joinPath, nodeName, parentPath } from "@quorate/core/internal";
-import { kafkaBrokerCounter, kafkaNamesDirectory } from "@quorate/inspector/parts";
+import { importHazards, kafkaNamesDirectory } from "@quorate/inspector/parts";
 import { parseAclEntry } from "./acl-text.ts";
 import { CommandError, ExitStatus, statusOfError } from "./exit-status.ts";
 import { dataOf, type ExportedTree } from "./export-format.ts";
@@ -49,6 +49,7 @@ export async function importNodes(
       written.push(step);
     } catch (error) {
       failures.push(error);
+      if (error instanceof TooLargeError) warn(`${safeLine(step.path)} is too large`);
       if (hasUnknownOutcome(error)) unknown.push(step);
     }
   };
@@ -56,6 +57,9 @@ export async function importNodes(
     if (dryRun !== true) for (const level of levelsOf(writes)) await inBatches(level, attempt);
     if (failures.length > 0) throw failures[0];
     const created = steps.filter(({ done }) => done === "created").map(({ path }) => path);
+    const onServer = (path: string): string => (chrootOf(client) ?? "") + path;
+    const paths = steps.map(({ path }) => onServer(path));
+    for (const hazard of importHazards(paths, created.map(onServer))) warn(safeLine(hazard));
     await continueNumbering(client, created, options);
   } catch (cause) {
     const progress = describeProgress(written, unknown);
@@ -141,15 +145,10 @@ async function continueNumbering(client: Client, created: readonly string[], opt
     );
   }
   const chroot = chrootOf(client) ?? "";
-  for (const path of created.filter((one) => kafkaBrokerCounter.test(chroot + one)))
-    warn(
-      `the version of ${safeLine(path)} restarts at 0, so Kafka would give a new broker an id that is in use, and lose messages`,
-    );
   for (const [parent, next] of nextSequenceNumbers(created)) {
-    if (kafkaNamesDirectory.test(parent === "/" ? chroot : chroot + parent)) continue;
     const isContinued =
       dryRun === true ? next <= maxSteps : await attempt(() => advanceCounter(client, parent, next, signal));
-    if (isContinued) continue;
+    if (isContinued || kafkaNamesDirectory.test(parent === "/" ? chroot : chroot + parent)) continue;
     warn(
       `the sequence counter of ${safeLine(parent)} restarts below ${next}: new sequential znodes will sort before imported ones, and may fail with NODE_EXISTS`,
     );

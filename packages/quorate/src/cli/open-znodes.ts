@@ -41,8 +41,8 @@ export async function findProtected(
   });
   const sample = weighted.sort((a, b) => b.weight - a.weight).slice(0, maxAclReads);
   const acls = await Promise.all(sample.map(({ path }) => ignoreNoNode(client.getAcl(path, { signal }))));
-  // An import never creates the root.
-  return sample.find(({ path }, index) => path !== "/" && acls[index]?.acl.some(isOpen) === false)?.path;
+  // ClickHouse Keeper stores an open ACL as an empty one.
+  return sample[acls.findIndex((found) => Boolean(found?.acl.length) && !found?.acl.some(isOpen))]?.path;
 }
 
 /**

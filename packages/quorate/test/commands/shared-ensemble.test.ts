@@ -62,6 +62,8 @@ describe("a write among Kafka's znodes", () => {
     const second = await quorate("config", "set", `${topics}/orders`, "[2]");
     expect(second.stderr).toBe(first.stderr);
     expect(await client.children(`${topics}/.history/orders`)).toHaveLength(3);
+    expect((await quorate("config", "set", `${topics}/other`, "[2]")).stderr).toBe(first.stderr);
+    await client.delete(`${topics}/other`);
     const [, repair = ""] = /^warning: .*Kafka.*run: quorate (.*)/.exec(first.stderr) ?? [];
     expect(await quorate(...repair.split(" "))).toMatchObject({ status: 0 });
     expect(await client.children(topics)).toEqual(["orders"]);
@@ -102,8 +104,41 @@ describe("a copy", () => {
   test.for(["--skip", "--dry-run"])("import %s warns of the broker ids, but not of a topic's digits", async (flag) => {
     await store(`${topics}/orders-1700000000`, "/kafka/config/topics/orders-1700000000");
     expect(await quorate("export", "/kafka")).toMatchObject(silent);
-    const stderr = expect.stringMatching(/^warning: the version of \/copy\/brokers\/seqid restarts.*Kafka.*\n$/);
+    const stderr = expect.stringMatching(/^warning: the version of \/copy\/brokers\/seqid is not restored.*Kafka.*\n$/);
     expect(await copy("/kafka", "/copy", flag)).toMatchObject({ status: 0, stderr });
+  });
+
+  test("import warns of the broker ids if it adds topics to an existing Kafka, and of a history among them", async () => {
+    await store("/copy/brokers/seqid", `${topics}/.history`);
+    const { stderr } = await copy("/kafka", "/copy");
+    expect(stderr).toMatch(/seqid is not restored.*\n.*\/copy\/brokers\/topics\/\.history keeps Kafka/);
+    expect(await copy("/kafka", "/copy")).toMatchObject(silent);
+  });
+
+  test("import restores the sequence counter of an application's config/topics", async () => {
+    await store("/app/config/topics/t-0000000005");
+    await copy("/app", "/copy");
+    const { path } = await client.create("/copy/config/topics/t-", null, { mode: "persistent-sequential" });
+    expect(path).toBe("/copy/config/topics/t-0000000006");
+  });
+
+  test("export --acl accepts an entry without permissions", async () => {
+    await client.create("/app", "{}", { acl: [...readAcl, { perms: 0, id: { scheme: "ip", id: "127.0.0.1" } }] });
+    expect(await quorate("export", "/app", "--acl")).toMatchObject(silent);
+  });
+
+  test("export names a protected chroot", async () => {
+    await client.create("/secret", "{}", { acl: readAcl });
+    const { stderr } = await quorate("export", "/", "--connect", `${server.connectString}/secret`);
+    expect(stderr).toContain("a copy of / will not be protected");
+  });
+
+  test("import names a znode that only the default ACL makes too large", async () => {
+    const nodes = [{ path: "", data: "x".repeat(1_048_575 - 47 - "/copy".length) }];
+    await writeFile(file, JSON.stringify({ format: "quorate-tree-1", root: "/copy", nodes }));
+    expect((await quorate("import", file, "--default-acl", "ip:127.0.0.1/32:cdrwa")).stderr).toContain(
+      "/copy is too large",
+    );
   });
 
   test("export names a protected znode after a large open directory, unless the export has ACLs", async () => {
@@ -141,9 +176,11 @@ describe("a copy", () => {
   });
 });
 
-test("check reports a stalled queue of Curator, but not a request that Solr works on", async () => {
-  await store("/solr/overseer/collection-queue-work/qn-0000000000", "/app/jobs/qn-0000000000");
+test("check reports a stalled queue of Curator, but not a request that Solr works on, or a topic", async () => {
+  await store("/solr/overseer/collection-queue-work/qn-0000000000");
+  await store(`${topics}/queue-1700000000`, "/app/jobs/qn-0000000001");
   const statusOf = async (path: string) => (await quorate("check", path, "--stalled-after", "1ms")).status;
   await eventually(async () => (await statusOf("/app")) === 1);
   expect(await statusOf("/solr")).toBe(0);
+  expect(await statusOf("/kafka")).toBe(0);
 });

@@ -1,6 +1,6 @@
 import { joinPath, nodeName, parentPath } from "@quorate/core/internal";
 import type { Claim, QueueItem } from "../../view.ts";
-import { solrWorkDirectory } from "../other-programs.ts";
+import { kafkaNamesDirectory, solrWorkDirectory } from "../other-programs.ts";
 import type { ZnodeTree } from "./layout.ts";
 import { decodeText, listParticipants, omittedCount, participantOf } from "./participant.ts";
 
@@ -11,7 +11,7 @@ const itemName = /^(?:entry-\d{3}-|queue-|qn-).*\d{10}$/;
 export function foreignQueuePathOf(path: string): string | undefined {
   if (!itemName.test(nodeName(path))) return undefined;
   const directory = parentPath(path);
-  if (solrWorkDirectory.test(directory)) return undefined;
+  if (solrWorkDirectory.test(directory) || kafkaNamesDirectory.test(directory)) return undefined;
   // kazoo's LockingQueue has two directories.
   return ["entries", "taken"].includes(nodeName(directory)) ? parentPath(directory) : directory;
 }

@@ -23,7 +23,8 @@ export async function historyEffect(
   const directory = parentPath(historyPathOf(path));
   const isFirst = (await catchNoAuth(client.exists(directory, { signal }))) === undefined;
   const report: HistoryEffect["report"] = ({ version }) => {
-    if (hazard?.isAvoided && command.getOptionValue("keep") === undefined) {
+    const isHarmedAlready = hazard?.harmfulPath === directory && !isFirst;
+    if (hazard?.isAvoided && !isHarmedAlready && command.getOptionValue("keep") === undefined) {
       if (!out.isJson)
         out.note(`kept no history, because ${hazard.owner} cannot start with one here; --keep starts one`);
     } else if (hazard !== undefined) {
@@ -31,7 +32,9 @@ export async function historyEffect(
       const repair = safeLine(commandLine(command, ["delete", harmfulPath, "--recursive"]));
       out.warn(`the history can keep ${owner} from starting; with ${owner}, use 'quorate set', and run: ${repair}`);
     } else if (isFirst && version > 0 && !out.isJson) {
-      out.note(`created ${safeLine(directory)}; if another program lists its parent, delete it and use 'quorate set'`);
+      out.note(
+        `created ${safeLine(directory)}; if another program lists its parent, delete .history and use 'quorate set'`,
+      );
     }
   };
   return { hazard, report };
