@@ -27,6 +27,7 @@ const peers = {
   "Apache Curator": maven,
   "Spring Cloud Zookeeper": maven,
   "Apache Dubbo": maven,
+  "Apache Kafka": maven,
   // For examples/jvm-lock and the benchmarks.
   "the distribution's Curator": [
     ...javaClient,
