@@ -351,6 +351,7 @@ function requiresAuthentication(failure: SessionFailure): boolean {
   return failure.kind === "auth-failed" && failure.cause.serverCode === ErrorCode.SESSION_CLOSED_REQUIRE_SASL_AUTH;
 }
 
-function rejectsSaslToken(failure: SessionFailure): boolean {
+/** Whether the SASL exchange itself failed. */
+export function rejectsSaslToken(failure: SessionFailure): failure is SessionFailure & { kind: "auth-failed" } {
   return failure.kind === "auth-failed" && failure.cause.op === "sasl";
 }
