@@ -1,4 +1,4 @@
-import { type Client, connect, type Transport, wireDriver } from "@quorate/core";
+import { type Client, type ConnectOptions, connect, type Transport, wireDriver } from "@quorate/core";
 import { defaultTransport } from "../../packages/core/src/transport/default-transport.ts";
 
 export interface Traffic {
@@ -17,7 +17,7 @@ export class TrafficMeter {
   #requests = 0;
   #bytes = 0;
 
-  connect(connectString: string): Promise<Client> {
+  connect(connectString: string, options?: ConnectOptions): Promise<Client> {
     const transport: Transport = {
       resolve: (host) => this.#transport.resolve(host),
       connect: (target, events) => {
@@ -49,7 +49,7 @@ export class TrafficMeter {
         };
       },
     };
-    return connect(connectString, { driver: wireDriver({ transport }), sessionTimeoutMs: 30_000 });
+    return connect(connectString, { driver: wireDriver({ transport }), sessionTimeoutMs: 30_000, ...options });
   }
 
   /** The traffic until `action` has finished. */

@@ -515,7 +515,8 @@ describe("without read permission", () => {
   });
 
   it("keep() does not mistake a throttled listing of the parent for a missing permission", async () => {
-    tree.create("/n", 1, 99n);
+    useServerVersion("3.8.0+CVE-2024-23944");
+    createUnreadable();
     const process = await start();
     process.rejects = { getChildren: ErrorCode.THROTTLED_OP, getChildren2: ErrorCode.THROTTLED_OP };
     process.keeping("1", { mode: "persistent" });

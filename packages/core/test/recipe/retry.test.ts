@@ -177,6 +177,12 @@ describe("retryTransient()", () => {
     expect(logger.debug.mock.calls).toEqual([["failed to plan; retrying", { error: lost }]]);
   });
 
+  it("warns once of each of two alternating errors, and logs their repetitions at debug", async () => {
+    const logger = { ...silentLogger, warn: vi.fn(), debug: vi.fn() };
+    await after(2_000, retry(failing(noNode, throttled, noNode, throttled).request, { client: { logger } }));
+    expect([logger.warn.mock.calls.length, logger.debug.mock.calls.length]).toEqual([2, 2]);
+  });
+
   it("rejects with a permanent error without a retry", async () => {
     await expect(after(0, retry(failing(noAuth).request))).rejects.toBe(noAuth);
   });

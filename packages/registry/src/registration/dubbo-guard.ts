@@ -1,5 +1,13 @@
 import { type Client, type Data, InvalidArgumentError, type Session } from "@quorate/core";
-import { type DataAdapter, inBackground, parentPath, peek, peekState, timers } from "@quorate/core/internal";
+import {
+  catchNoAuth,
+  type DataAdapter,
+  inBackground,
+  parentPath,
+  peek,
+  peekState,
+  timers,
+} from "@quorate/core/internal";
 import { isPermanentError, retryAcrossSessions, retryInSession, withDeadline } from "@quorate/core/recipe";
 import { entryForDubbo } from "../entry/entry.ts";
 import { hasDubboEntry } from "./dubbo-directory.ts";
@@ -27,6 +35,8 @@ export class DubboGuard implements DataAdapter {
   /** The directory's `pzxid` at the last listing, if it is known. */
   #listedZxid: bigint | undefined;
   #listedAt = 0;
+  /** The last check before a create, with the state of the directory's children and ACL if it is known. */
+  #prepared: { readonly session: Session; readonly state: string | undefined } | undefined;
   #hasWarned = false;
 
   constructor(client: Client, path: string) {
@@ -64,7 +74,17 @@ export class DubboGuard implements DataAdapter {
   async prepare(session: Session): Promise<void> {
     const isChecked = this.#checkedIn === session;
     this.#checkedIn = undefined;
-    if (!isChecked && !this.#isAmongDubbo && (await this.#check(session))) this.#noteDubbo();
+    if (isChecked || this.#isAmongDubbo) return;
+    // A rejected create is retried twice a second, which must not list an unchanged directory each time.
+    const state = this.#prepared?.session === session ? await this.#directoryState(session) : undefined;
+    if (state !== undefined && state === this.#prepared?.state) return;
+    if (await this.#check(session)) this.#noteDubbo();
+    this.#prepared = { session, state };
+  }
+
+  async #directoryState(session: Session): Promise<string | undefined> {
+    const stat = await catchNoAuth(retryInSession(session, () => session.exists(this.#directory)));
+    return typeof stat === "object" ? `${stat.pzxid}/${stat.aversion}` : undefined;
   }
 
   adapt(data: Data): Data {

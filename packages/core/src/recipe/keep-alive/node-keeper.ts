@@ -6,6 +6,7 @@ import { Notifier } from "../../async/notifier.ts";
 import type { Client } from "../../client/client.ts";
 import { inBackground, onBehalfOf, recordCaller } from "../../diagnostics/callers.ts";
 import { routine } from "../../diagnostics/default-logger.ts";
+import { retryWarningLimiter } from "../../diagnostics/warning-limiter.ts";
 import { isPermanentError } from "../../errors/classify.ts";
 import { ClosedError, ConnectionLossError, SessionExpiredError } from "../../errors/client-errors.ts";
 import { NoAuthError } from "../../errors/server-errors.ts";
@@ -90,6 +91,8 @@ export class NodeKeeper {
   #disposal: Disposal = "delete";
   /** Whether the znode may be the work of another process or call. */
   #mayBeForeign = false;
+  /** Unset whenever the keeper has recovered, so that the next failure is logged. */
+  #mayWarn: ReturnType<typeof retryWarningLimiter> | undefined;
 
   /** @throws InvalidArgumentError */
   constructor(
@@ -407,6 +410,7 @@ export class NodeKeeper {
     try {
       // A znode that was deleted and recreated in the meantime is a different znode.
       if (!(await exists)) return false;
+      this.#mayWarn = undefined;
       await this.#wakeup.wait();
     } catch (error) {
       if (!(error instanceof ConnectionLossError)) throw error;
@@ -505,9 +509,10 @@ export class NodeKeeper {
     if (this.#stop.signal.aborted) return;
     const { path } = this.#creation;
     const isFailedDelete = this.#gate?.isHealthy === false && this.#mayExist;
+    this.#mayWarn ??= retryWarningLimiter();
     if (isFailedDelete)
       logger.error(`failed to delete ${withoutQuery(path)} after a failed health check; retrying`, { error });
-    else if (peekState(this.client) !== "closed")
+    else if (peekState(this.client) !== "closed" && this.#mayWarn(error, timers.performance.now()))
       logger.warn(`failed to maintain ${withoutQuery(path)}; retrying`, { error });
     if (this.#node === undefined) this.#setState({ kind: "absent", reason: "refused", error });
     const ended = this.#session?.signal;

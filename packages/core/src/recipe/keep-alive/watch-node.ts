@@ -1,8 +1,8 @@
 import type { Stat } from "@quorate/protocol";
-import { NoAuthError } from "../../errors/server-errors.ts";
+import { catchNoAuth, ignoreNoNode } from "../../errors/server-errors.ts";
 import { type Session } from "../../session/session.ts";
 import { nodeName, parentPath } from "../../znode/path.ts";
-import { watchOnce } from "../deletion-watch.ts";
+import { pollWhileWaiting, watchOnce } from "../deletion-watch.ts";
 
 export interface WatchedNode {
   isSame(stat: Stat): boolean;
@@ -38,23 +38,28 @@ export function watchExistence(
     cancels.push(list.cancel);
     return (await list.reply).children.includes(nodeName(path));
   };
-  const exists = async (): Promise<boolean> => {
-    try {
-      const found = await node.reply;
-      if (found === undefined || !watched.isSame(found.stat)) return false;
-      await watched.readEdit?.(found.stat);
-    } catch (error) {
-      if (error instanceof NoAuthError) return isListed();
-      throw error;
-    }
+  /** A watch on the parent fires for each sibling, so only an unreadable occupant gets one. */
+  const isStillOccupied = async ({ numChildren }: Stat): Promise<boolean> => {
+    // Either read proves the read permission, and an empty listing is the smaller one.
+    const read = watchOnce(session, { kind: numChildren === 0 ? "children" : "data", path }, changed);
+    cancels.push(read.cancel);
+    const found = await catchNoAuth(ignoreNoNode(read.reply));
     // Some servers report that an unreadable znode exists, but not its deletion.
-    return (
-      watched.isOwn ||
-      isListed().catch((error: unknown) => {
-        if (error instanceof NoAuthError) return true;
-        throw error;
-      })
-    );
+    if (found === "unreadable") return (await catchNoAuth(isListed())) !== false;
+    if (found === undefined || !watched.isSame(found.stat)) return false;
+    // No event reports that the znode becomes unreadable.
+    const compare = (stat: Stat | undefined): void => {
+      if (stat?.czxid !== found.stat.czxid || stat.aversion !== found.stat.aversion) changed();
+    };
+    cancels.push(pollWhileWaiting(session, () => void session.exists(path).then(compare, changed)));
+    return true;
+  };
+  const exists = async (): Promise<boolean> => {
+    const found = await catchNoAuth(node.reply);
+    if (found === "unreadable") return isListed();
+    if (found === undefined || !watched.isSame(found.stat)) return false;
+    await watched.readEdit?.(found.stat);
+    return watched.isOwn || isStillOccupied(found.stat);
   };
   return {
     exists: exists(),
