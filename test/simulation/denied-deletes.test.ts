@@ -16,7 +16,8 @@ interface Scene {
   readonly deny: (action: () => unknown, duration?: "1s" | "100s") => Promise<void>;
 }
 
-function play(denied: number, scenario: (scene: Scene) => Promise<void>): Promise<void> {
+/** @param isEphemeralCorrected whether the operator also corrects the ACLs of the service's ephemeral znodes */
+function play(denied: number, scenario: (scene: Scene) => Promise<void>, isEphemeralCorrected = true): Promise<void> {
   return simulate({ runs: 1 }, async (world) => {
     const { connectString } = world.ensemble();
     const aclWith = (perms: number) => [digestAcl("operator", "pw", Permission.all), digestAcl("service", "pw", perms)];
@@ -25,6 +26,7 @@ function play(denied: number, scenario: (scene: Scene) => Promise<void>): Promis
     await using operator = await open("operator");
     await using service = await open("service");
     async function grant(perms: number, path = "/"): Promise<void> {
+      if (!isEphemeralCorrected && perms === Permission.all && (await operator.exists(path))?.ephemeralOwner) return;
       await ignoreNoNode(operator.setAcl(path, aclWith(perms)));
       const names = ((await ignoreNoNode(operator.children(path))) ?? []).filter((name) => name !== "zookeeper");
       await Promise.all(names.map((name) => grant(perms, joinPath(path, name))));
@@ -47,24 +49,46 @@ const recipes: readonly LeaseRecipe[] = [
 ];
 const instance = { name: "orders", id: "a", address: "127.0.0.1", port: 80 };
 
+function startsNextHolder({ create }: LeaseRecipe): (scene: Scene) => Promise<void> {
+  return async ({ world, service, operator, deny }) => {
+    const options = { onSuspended: "hold-until-deadline" } as const;
+    const finish = await new Promise<() => void>((started) => {
+      void Promise.allSettled([create(service, options).run(() => new Promise((done) => started(done)))]);
+    });
+    await deny(() => Promise.all([service.drain(), Promise.resolve().then(finish)]));
+    let hasRun = false;
+    const next = create(operator, options).run(() => new Promise(() => void (hasRun = true)));
+    void Promise.allSettled([next]);
+    await world.run("1m");
+    expect(hasRun).toBe(true);
+    expect(await service.ephemerals()).toEqual([]);
+  };
+}
+
+describe("if the service still cannot read its own znode", () => {
+  // A queue identifies its claim by the claim's data.
+  test.each(recipes.filter(({ name }) => name !== "Queue"))(
+    "the next holder of $name starts within a minute",
+    (recipe) => play(Permission.all, startsNextHolder(recipe), false),
+  );
+
+  test("the retried delete spares the service's newer znode at the same path", () =>
+    play(Permission.all, async ({ world, service, operator, deny }) => {
+      await service.create("/claim", null, { mode: "ephemeral" });
+      await deny(() => deleteOwnNode(service.session, "/claim"));
+      await operator.delete("/claim");
+      await service.create("/claim", null, { mode: "ephemeral", acl: [digestAcl("operator", "pw", Permission.all)] });
+      await world.run("2m");
+      expect(await operator.exists("/claim")).toBeDefined();
+    }));
+});
+
 describe.each([
   ["the delete permission", Permission.delete],
   ["all permissions", Permission.all],
 ])("after a service has lacked %s", (_lacked, denied) => {
-  test.each(recipes)("the next holder of $name starts within a minute", ({ create }) =>
-    play(denied, async ({ world, service, operator, deny }) => {
-      const options = { onSuspended: "hold-until-deadline" } as const;
-      const finish = await new Promise<() => void>((started) => {
-        void Promise.allSettled([create(service, options).run(() => new Promise((done) => started(done)))]);
-      });
-      await deny(() => Promise.all([service.drain(), Promise.resolve().then(finish)]));
-      let hasRun = false;
-      const next = create(operator, options).run(() => new Promise(() => void (hasRun = true)));
-      void Promise.allSettled([next]);
-      await world.run("1m");
-      expect(hasRun).toBe(true);
-      expect(await service.ephemerals()).toEqual([]);
-    }),
+  test.each(recipes)("the next holder of $name starts within a minute", (recipe) =>
+    play(denied, startsNextHolder(recipe)),
   );
 
   test("a thousand denied releases all complete within a minute, also after a long denial", () =>
