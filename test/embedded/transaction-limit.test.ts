@@ -27,6 +27,21 @@ test("putMany() does not count the identities if the ACL does not refer to them"
   expect(await client.children("/jobs/items")).toHaveLength(9_000);
 });
 
+test("commit() assumes a proxy's certificate if the client has no identity of its own", async () => {
+  await using server = await EmbeddedServer.start({ port: 0 });
+  await using client = await connect(server.connectString, { acl: creatorAcl });
+  const transaction = client.transaction();
+  for (const number of numbers) transaction.create(`/${number}`, null);
+  await expect(transaction.commit()).rejects.toMatchObject({ code: "TOO_LARGE" });
+});
+
+test("create() names the request limit, not the identities, if its data is too large for any ACL", async () => {
+  await using server = await EmbeddedServer.start({ port: 0 });
+  await using client = await connect(server.connectString, { auth, acl: creatorAcl });
+  const error = await failureOf(client.create("/a", Buffer.alloc(3_000_000)));
+  expect(error).toMatchObject({ code: "TOO_LARGE", message: expect.stringContaining("at most 1048575") });
+});
+
 test("create() and setAcl() reject with TOO_LARGE if their own ACL would expand beyond the limit", async () => {
   await using server = await EmbeddedServer.start({ port: 0 });
   await using client = await connect(server.connectString, { auth, maxRequestBytes: 2_048 });
