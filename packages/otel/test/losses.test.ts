@@ -4,8 +4,10 @@ import { NodeLease, type NodeLeaseOptions } from "@quorate/core/internal";
 import { LeaderLatch } from "@quorate/leader";
 import { EphemeralNode } from "@quorate/liveness";
 import { MultiLock, Mutex, ReadWriteLock, Semaphore } from "@quorate/lock";
+import { WorkerId } from "@quorate/sync";
 import { EmbeddedServer } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
+import { eventually } from "../../../test/support/eventually.ts";
 import { DeadlineMonitor } from "../../core/src/session/deadline-monitor.ts";
 import { Exported } from "./support/exported.ts";
 
@@ -97,6 +99,62 @@ describe("quorate.lease.losses", () => {
     }
     const attributes = { "quorate.lease.kind": "leadership", "quorate.lease.loss.reason": expect.any(String) };
     expect(await nonZero(losses)).toEqual([{ attributes, value: 1 }]);
+  });
+
+  const one = (kind: string) => [{ attributes: { "quorate.lease.kind": kind }, value: 1 }];
+
+  test.for(["shutdown", "close"] as const)("does not count a worker id that is held until %s()", async (stop) => {
+    await WorkerId.acquire(client, "/ids");
+    await client[stop]();
+    expect(await nonZero(losses)).toEqual([]);
+    expect(await nonZero("quorate.lease.count")).toEqual([]);
+  });
+
+  test("counts a lock that is held until close()", async () => {
+    await new Mutex(client, "/a").acquire();
+    await client.close();
+    expect(await nonZero(losses)).toMatchObject(one("lock"));
+  });
+
+  test.for<[string, (worker: WorkerId) => unknown]>([
+    [
+      "its session has expired",
+      (worker) => {
+        server.expireSession(client.session.id);
+        return eventually(() => worker.signal.aborted);
+      },
+    ],
+    [
+      "its znode was deleted",
+      async (worker) => {
+        await client.delete(server.leaks().ephemerals[0]?.path ?? "");
+        await eventually(() => worker.signal.aborted);
+      },
+    ],
+    ["a blocked event loop has passed its deadline", block],
+    [
+      "assertHeld() has thrown",
+      (worker) => {
+        block();
+        expect(() => worker.assertHeld()).toThrow("no longer held");
+      },
+    ],
+  ])("counts a worker id if close() is called after %s", async ([, lose]) => {
+    await lose(await WorkerId.acquire(client, "/ids"));
+    await client.close();
+    expect(await nonZero(losses)).toMatchObject(one("worker-id"));
+  });
+
+  test("counts a worker id if a rejected login closes its client", async () => {
+    const saslUsers = { app: "old" };
+    await using secured = await EmbeddedServer.start({ saslUsers });
+    const auth = { scheme: "sasl", username: "app", password: "old" } as const;
+    await using rejected = await connect(secured.connectString, { logger: false, auth });
+    await WorkerId.acquire(rejected, "/ids");
+    saslUsers.app = "new";
+    secured.dropConnections();
+    expect(await rejected.closed).toMatchObject({ code: "AUTH_FAILED" });
+    expect(await nonZero(losses)).toMatchObject(one("worker-id"));
   });
 });
 
