@@ -229,6 +229,33 @@ describe.skipIf(promtool === undefined)("with promtool", () => {
     expect(await evaluate([...healthy, ...gone], tests)).toBeUndefined();
   });
 
+  test.for<[number, number]>([
+    [3, 20],
+    [3, 5],
+    [8, 20],
+  ])("no alert fires in a gap of %i minutes for a namespace removed %i minutes earlier", async ([gap, earlier]) => {
+    const withGap = (value: string): string => `${value}x29 stale _x${gap - 1} ${value}x5`;
+    const healthy = [production(due, withGap("86400")), production(waiting, withGap("0"))];
+    const ending = (values: string): string => `${values}x${29 - earlier} stale`;
+    const gone = [staging(due, ending("60+60")), staging(waiting, ending("1")), staging(removed, ending("0+1"))];
+    const ever = { expr: 'count_over_time(ALERTS{alertstate="firing"}[1h])', eval_time: "42m", exp_samples: [] };
+    expect(await evaluate([...healthy, ...gone], { promql_expr_test: [ever] })).toBeUndefined();
+  });
+
+  test.for<[string, number]>([
+    ["before", 1],
+    ["after", 7],
+  ])("both alerts fire for a dead production if an idle staging was stopped %s it", async ([, minute]) => {
+    const dead = [production(due, "300x4 stale"), production(waiting, "1x4 stale")];
+    const stopped = [staging(due, `86400x${minute} stale`), staging(waiting, `0x${minute} stale`)];
+    const exp_samples = ["QuorateScheduleOverdue", "QuorateQueueStalled"].map((name) => ({
+      labels: `{alertname="${name}",namespace="production"}`,
+      value: 1,
+    }));
+    const tests = { promql_expr_test: [{ ...firingAlerts, exp_samples }] };
+    expect(await evaluate([...dead, ...stopped], tests)).toBeUndefined();
+  });
+
   const failures = "db_client_operation_duration_count.*CLOSED";
   test.for<[string, string, Input[], string, number]>([
     [
