@@ -28,8 +28,9 @@ export interface QuorateInstrumentationConfig {
 }
 
 /**
- * OpenTelemetry metrics and spans for all Quorate clients in this process. Pass it to `registerInstrumentations()` or
- * `NodeSDK`. Create it before the first `connect()`, because it does not count clients and leases that already exist.
+ * OpenTelemetry metrics and spans for all Quorate clients in this process. Pass it either to `registerInstrumentations()`
+ * or to `NodeSDK`: a second registration replaces the meter provider of the first. Register it before the first
+ * `connect()`, because it does not count clients and leases that already exist.
  *
  * - The series of leadership terms and of lost locks start at 0, so that `increase()` sees a process's first event,
  *   unless it precedes the first scrape. Other series, and those with a path, start at 0 when a contender first waits.

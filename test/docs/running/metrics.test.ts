@@ -1,10 +1,15 @@
+import { once } from "node:events";
 import { readFileSync } from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { text as textOf } from "node:stream/consumers";
 import { afterAll, expect, test } from "vitest";
 import { eventually } from "../../support/eventually.ts";
 import type { RunningProcess } from "../../support/running-process.ts";
 import { CompiledBlocks } from "../compile.ts";
 import { type CodeBlock, codeBlock } from "../documents.ts";
 import { portOf } from "../service-samples.ts";
+import { withoutOtlp } from "./scenes.ts";
 import { Stage } from "./stage.ts";
 import { startBlock } from "./start-block.ts";
 
@@ -30,7 +35,7 @@ const onFreePort = setUp.code.replace(
   `{ preventServerStart: true });
   import { createServer } from "node:http";
   const scraped = createServer((request, response) => exporter.getMetricsRequestHandler(request, response));
-  scraped.listen(0, "127.0.0.1", () => console.log("metrics on port " + scraped.address().port));`,
+  scraped.listen(0, "127.0.0.1", () => console.log("metrics on port " + scraped.address().port)).unref();`,
 );
 const page = paste(onFreePort, provider.code);
 const nest = paste(
@@ -42,8 +47,8 @@ const compiled = new CompiledBlocks([page, nest, service]);
 
 afterAll(() => compiled[Symbol.dispose]());
 
-const start = (block: CodeBlock, stage: Stage): Promise<RunningProcess> =>
-  startBlock(compiled.fileOf(block), { env: () => ({ PORT: "0" }) }, stage);
+const start = (block: CodeBlock, stage: Stage, env: object = {}): Promise<RunningProcess> =>
+  startBlock(compiled.fileOf(block), { env: () => ({ PORT: "0", ...withoutOtlp, ...env }) }, stage);
 
 async function metricsPortOf(running: RunningProcess): Promise<number> {
   const line = /metrics on port (\d+)\n/;
@@ -73,6 +78,34 @@ test("the samples of the metrics page, pasted together, export every gauge and c
   expect(values("quorate_lease_acquisitions_total", "/leaders/feed")).toEqual([1]);
   expect(values("quorate_client_transitions_total", "connected")).toEqual([1]);
 });
+
+test.for([200, 400])(
+  "the set-up exports metrics and spans, and exits with code 0 if the spans' receiver responds with %i",
+  async (status, { onTestFinished }) => {
+    let spans = "";
+    const receiver = createServer((request, response) => {
+      void textOf(request).then((body) => {
+        spans += body;
+        return response.writeHead(status).end("{}");
+      });
+    });
+    onTestFinished(() => void receiver.close());
+    await once(receiver.listen(0, "127.0.0.1"), "listening");
+    await using stage = await Stage.open();
+    await using running = await start(page, stage, {
+      OTEL_TRACES_EXPORTER: "otlp",
+      OTEL_EXPORTER_OTLP_TRACES_PROTOCOL: "http/json",
+      OTEL_EXPORTER_OTLP_TRACES_ENDPOINT: `http://127.0.0.1:${(receiver.address() as AddressInfo).port}`,
+    });
+    await running.waitForOutput("leading");
+    const values = await scrape(await metricsPortOf(running));
+    expect(values("quorate_election_has_leader", "/leaders/feed")).toEqual([1]);
+    expect(values("quorate_lease_acquisitions_total", "/leaders/feed")).toEqual([1]);
+    running.kill("SIGTERM");
+    expect(await running.result).toMatchObject({ status: 0 });
+    expect(spans).toMatch(/"quorate\.znode\.path".{0,30}"\/leaders\/feed/);
+  },
+);
 
 test("the NestJS provider exports the election, the locks and the schedule of the decorators", async () => {
   await using stage = await Stage.open();
