@@ -1,6 +1,6 @@
 import { type Client, connect, type SaslMechanism } from "@quorate/core";
 import { simulate, type World } from "@quorate/testing/simulation";
-import { expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 
 interface Scene {
   readonly world: World;
@@ -101,3 +101,53 @@ test("connect() rejects after the first rejected login, and logs no error", () =
     expect(rejections).toHaveLength(1);
     expect(errors).toEqual([]);
   }));
+
+describe("with a password", () => {
+  function start(world: World, members: number) {
+    const saslUsers = { service: "pw" };
+    const { connectString } = world.ensemble({ members, saslUsers });
+    const warnings: string[] = [];
+    const logger = { debug() {}, info() {}, warn: (line: string) => void warnings.push(line), error() {} };
+    const auth = { scheme: "sasl", username: "service", password: "pw" } as const;
+    return {
+      saslUsers,
+      servers: connectString.split(","),
+      open: (list = connectString) => connect(list, { auth, logger, sessionTimeoutMs: 30_000 }),
+      rejections: () => warnings.filter((line) => line.includes("authentication failed")),
+    };
+  }
+
+  test("a client warns once of each of seven servers that reject its login repeatedly", () =>
+    simulate({ runs: 3 }, async (world) => {
+      const { saslUsers, servers, open, rejections } = start(world, 7);
+      const client = await open();
+      saslUsers.service = "new";
+      reconnect(client, [...servers, "unlisted"]);
+      await client.closed;
+      expect(rejections().toSorted()).toEqual(servers.map((server) => expect.stringContaining(server)));
+    }));
+
+  test("a client warns once a minute of a server that rejects its login at every reconnect", () =>
+    simulate({ runs: 3 }, async (world) => {
+      const { saslUsers, servers, open, rejections } = start(world, 3);
+      await using client = await open();
+      const counts: number[] = [];
+      for (let round = 0; round < 4; round++) {
+        saslUsers.service = "new";
+        reconnect(client, [servers[0] as string, "unlisted"]);
+        await world.run("1s");
+        saslUsers.service = "pw";
+        await world.run("24s");
+        counts.push(rejections().length);
+      }
+      expect(counts).toEqual([1, 1, 1, 2]);
+    }));
+
+  test("connect() logs the server that rejected its login", () =>
+    simulate({ runs: 1 }, async (world) => {
+      const { saslUsers, servers, open, rejections } = start(world, 3);
+      saslUsers.service = "new";
+      await expect(open(servers[1])).rejects.toMatchObject({ cause: { code: "AUTH_FAILED" } });
+      expect(rejections()).toEqual([expect.stringMatching(`^${servers[1]} rejected the login: `)]);
+    }));
+});

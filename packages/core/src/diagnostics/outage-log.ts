@@ -1,4 +1,5 @@
 import type { ConnectAttempt } from "../errors/client-errors.ts";
+import { AuthFailedError } from "../errors/server-errors.ts";
 import { timers } from "../time/timers.ts";
 import { routine } from "./default-logger.ts";
 import { formatReason } from "./log-format.ts";
@@ -10,6 +11,8 @@ const routineMs = 2_000;
 const summaryIntervalMs = 60_000;
 /** A reason may differ each time, for example by a timestamp. */
 const maxReasonsPerInterval = 5;
+/** A message may name a server, and the servers can change. */
+const maxWarningsPerInterval = 100;
 
 /**
  * Logs one period without a connection, which may span several sessions: its first failed attempt, a summary each
@@ -32,6 +35,8 @@ export class OutageLog {
     this.#failures++;
     this.#logger.debug(message, { cause });
     if (this.#warnedAt === undefined) {
+      // A rejected login has its own warning, whose limit spans outages.
+      if (cause instanceof AuthFailedError && cause.op === "sasl") return;
       if (this.#isRoutine && routine(this.#logger) !== this.#logger) return;
       this.#warnedAt = now;
       this.#logger.warn(message, { cause });
@@ -62,18 +67,16 @@ export class OutageLog {
   }
 }
 
-const recentWarnings = new WeakMap<Logger, { readonly since: number; readonly lines: Set<string> }>();
+const recentWarnings = new WeakMap<Logger, readonly { at: number; message: string; reason: string }[]>();
 
 /** Logs a warning that every connection attempt may cause. Its repetitions within a minute go to `debug`. */
 export function warnPerAttempt(logger: Logger, message: string, details: object): void {
   const now = timers.performance.now();
-  let recent = recentWarnings.get(logger);
-  if (recent === undefined || now - recent.since >= summaryIntervalMs) {
-    recent = { since: now, lines: new Set() };
-    recentWarnings.set(logger, recent);
-  }
-  const line = message + formatReason(message, details);
-  if (recent.lines.has(line) || recent.lines.size >= maxReasonsPerInterval) return logger.debug(message, details);
-  recent.lines.add(line);
+  const recent = (recentWarnings.get(logger) ?? []).filter(({ at }) => now - at < summaryIntervalMs);
+  const reasons = recent.filter((other) => other.message === message).map((other) => other.reason);
+  const reason = formatReason(message, details);
+  const isFull = reasons.length >= maxReasonsPerInterval || recent.length >= maxWarningsPerInterval;
+  if (isFull || reasons.includes(reason)) return logger.debug(message, details);
+  recentWarnings.set(logger, [...recent, { at: now, message, reason }]);
   logger.warn(message, details);
 }

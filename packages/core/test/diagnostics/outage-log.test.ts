@@ -12,3 +12,23 @@ it("warnPerAttempt() warns once a minute for each of five reasons, and logs the 
   const causes = (calls: unknown[][]): string => calls.map((call) => (call[1] as { cause: string }).cause).join("");
   expect([causes(logger.warn.mock.calls), causes(logger.debug.mock.calls)]).toEqual(["abcdea", "afg"]);
 });
+
+it("warnPerAttempt() counts the minute of each warning from that warning", () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const logger = { ...silentLogger, warn: vi.fn() };
+  warnPerAttempt(logger, "a", {});
+  vi.advanceTimersByTime(59_000);
+  warnPerAttempt(logger, "b", {});
+  vi.advanceTimersByTime(1_000);
+  for (const message of "ab") warnPerAttempt(logger, message, {});
+  expect(logger.warn.mock.calls.map(([message]) => message)).toEqual(["a", "b", "a"]);
+});
+
+it("warnPerAttempt() warns of at most 100 different messages in a minute", () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const logger = { ...silentLogger, warn: vi.fn() };
+  for (let index = 0; index < 200; index++) warnPerAttempt(logger, `zk${index} rejected the login`, {});
+  expect(logger.warn).toHaveBeenCalledTimes(100);
+});

@@ -1,5 +1,6 @@
 import { ErrorCode } from "@quorate/protocol";
-import { beforeEach, describe, expect, it } from "vitest";
+import { beforeEach, describe, expect, it, vi } from "vitest";
+import { silentLogger } from "../../src/diagnostics/logger.ts";
 import { AuthFailedError } from "../../src/errors/server-errors.ts";
 import { digestMd5 } from "../../src/wire/sasl/digest-md5.ts";
 import { parseDirectives } from "../../src/wire/sasl/directives.ts";
@@ -194,6 +195,19 @@ describe("SASL DIGEST-MD5", () => {
     const [failure] = events.all("authFailed");
     expect(failure?.cause).toMatchObject({ code: "AUTH_FAILED" });
     expect(`${failure?.cause.message} ${String(failure?.cause.cause)}`).not.toContain(given);
+    await session.close();
+  });
+
+  it("logs the host name and the address of a server that rejects the password", async () => {
+    saslServer(server, challengeText);
+    network.names.set("zk.test", ["10.0.0.1"]);
+    const logger = { ...silentLogger, warn: vi.fn() };
+    const servers = [{ host: "zk.test", port: 2181 }];
+    const { session, events } = open(network, { servers, logger, sasl: { username: "bob", password: "wrong" } });
+    await until(() => events.names.includes("authFailed"));
+    expect(logger.warn.mock.calls).toEqual([
+      ["zk.test:2181 at 10.0.0.1 rejected the login", { cause: "sasl: authentication failed (-115)" }],
+    ]);
     await session.close();
   });
 
