@@ -1,6 +1,7 @@
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { PassThrough } from "node:stream";
 import { Client, connect, creatorAcl, openAcl, Permission } from "@quorate/core";
 import { EmbeddedServer } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
@@ -163,6 +164,18 @@ describe("after the server rejects its login", () => {
     // Any line other than progress.
     const { result } = await rejected(line.split(" "), /^.+(?<! \.\.\.)$/m);
     expect(await result).toMatchObject({ status, stderr: expect.stringMatching(/^quorate: .*auth/im) });
+  });
+
+  test.for([
+    ["waits for a line", "pwd\n"],
+    ["runs a command", "watch /\n"],
+  ])("a piped shell that %s exits with 5 and names the cause", async ([, script]) => {
+    const stdin = new PassThrough();
+    vi.spyOn(process, "stdin", "get").mockReturnValue(stdin as never);
+    stdin.write(script);
+    const { status, stderr } = await (await rejected(["shell"], /^.+(?<! \.\.\.)$/m)).result;
+    expect({ status, stderr }).toEqual({ status: 5, stderr: expect.stringMatching(/^quorate: .*auth/im) });
+    expect(stderr).not.toContain("session was lost");
   });
 
   test("register names the cause, leaves its child running and returns the child's status", async () => {

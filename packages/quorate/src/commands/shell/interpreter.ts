@@ -7,7 +7,7 @@ import { setAction, setConnectedAction } from "../../cli/command.ts";
 import { addOutputOptions } from "../../cli/common-options.ts";
 import { type ConnectionOptions, openClient, parseIdentities } from "../../cli/connection.ts";
 import { type ConnectContext, enclosingShell } from "../../cli/enclosing-shell.ts";
-import { codeOf, ExitStatus, UsageError } from "../../cli/exit-status.ts";
+import { codeOf, ExitStatus, statusOfError, UsageError } from "../../cli/exit-status.ts";
 import { Output } from "../../cli/output.ts";
 import { type CommandGroup, type ProgramSpec, programFor, run } from "../../cli/program.ts";
 import type { Run } from "../../cli/run.ts";
@@ -28,7 +28,7 @@ const maxLineBytes = 4 * 1024 * 1024;
 /** Runs lines sequentially in one session. */
 export class Interpreter {
   /** Called when the session is lost. */
-  onLost: () => void = () => {};
+  onLost: (reason: Error) => void = () => {};
   readonly #options: ConnectionOptions;
   readonly #program: ProgramSpec;
   #client: Client | undefined;
@@ -73,7 +73,7 @@ export class Interpreter {
     signal.addEventListener("abort", () => {
       if (codeOf(signal.reason) === "CLOSED") return;
       void client.close();
-      this.onLost();
+      this.onLost(signal.reason);
     });
     this.#client = client;
     return client;
@@ -158,9 +158,11 @@ export class Interpreter {
 /**
  * Runs the lines of stdin. Stops at the first line that fails and returns its status. Also stops if the session is
  * lost.
+ *
+ * @throws AuthFailedError if the servers reject the login between two lines
  */
 export async function runScript({ out, signal }: Run, shell: Interpreter): Promise<number | undefined> {
-  let isLost = false;
+  let lossReason: Error | undefined;
   // Latin-1 keeps each byte. Decoding as UTF-8 here would silently replace the invalid ones.
   const input = process.stdin.setEncoding("latin1");
   let lineBytes = 0;
@@ -170,14 +172,14 @@ export async function runScript({ out, signal }: Run, shell: Interpreter): Promi
       input.destroy(new UsageError(`a line exceeds the size limit of ${maxLineBytes} bytes`));
   });
   const lines = createInterface({ input, crlfDelay: Number.POSITIVE_INFINITY, signal });
-  shell.onLost = () => {
-    isLost = true;
+  shell.onLost = (reason) => {
+    lossReason = reason;
     lines.close();
   };
   let number = 0;
   try {
     for await (const line of lines) {
-      if (isLost || shell.hasQuit) break;
+      if (lossReason !== undefined || shell.hasQuit) break;
       number++;
       const bytes = Buffer.from(line, "latin1");
       // A comment may be in any encoding. A NUL at the start means UTF-16 without a byte order mark.
@@ -192,7 +194,8 @@ export async function runScript({ out, signal }: Run, shell: Interpreter): Promi
     // Otherwise this process could not exit until the writer closes stdin.
     process.stdin.destroy();
   }
-  if (!isLost) return undefined;
+  if (lossReason === undefined) return undefined;
+  if (statusOfError(lossReason) === ExitStatus.denied) throw lossReason;
   out.warn(sessionLost);
   return ExitStatus.unreachable;
 }
