@@ -56,6 +56,11 @@ export class RunningService implements AsyncDisposable {
     return this.#registration.id;
   }
 
+  /** Resolves when the client has closed: with an error if the servers have rejected a login. */
+  get closed(): Promise<Error | undefined> {
+    return this.#client.closed;
+  }
+
   /**
    * Disables the registration, gives callers time to see that, waits for in-flight requests, and then closes the
    * client.

@@ -23,8 +23,9 @@ export class ReportsService implements OnApplicationShutdown {
     this.logger.log(`report for ${run.at.toISOString()}`);
   }
 
-  /** The jobs have stopped, and the client is still open. */
+  /** The jobs have stopped, and the client is still open unless the servers have rejected a login. */
   async onApplicationShutdown(): Promise<void> {
+    if (this.client.state === "closed") return;
     await this.client.create("/shutdown-", null, { mode: "persistent-sequential" });
   }
 }

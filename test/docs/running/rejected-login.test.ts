@@ -16,11 +16,24 @@ const path = "examples/kubernetes/src/serve.ts";
 const example = readFileSync(path, "utf8")
   .replace(/"\.\/(.+)\.ts"/g, `"${pathToFileURL("examples/kubernetes/dist").href}/$1.js"`)
   .replace("closeWithGrace({", 'console.log("serving orders on port", String(port));\n$&');
+const httpServices = "examples/http-services/src/serve.ts";
+// The service's files as one module, without the frontend.
+const greetings = ["running-service", "greetings", "serve"]
+  .map((name) => readFileSync(`examples/http-services/src/${name}.ts`, "utf8"))
+  .join("")
+  .replace(/^import .* from "\.\/.*/gm, "")
+  .replace(/const services = .*/, 'process.argv[2] = "greetings"; const services = { greetings: startGreetings };')
+  // The test holds its request before Fastify has seen it.
+  .replace("fastify()", "fastify({ return503OnClosing: false })")
+  .replace("connect(servers)", "connect(servers, {})")
+  .replace('app.get("/health"', 'app.get("/livez", () => "ok");\n$&')
+  .replace("return new RunningService", 'console.log("serving orders on port", String(bound));\n$&');
 const services = [
   codeBlock("docs/operating/service.md#a-whole-service"),
   codeBlock("docs/operating/service.md#with-jobs-probes-and-metrics"),
   ...["nestjs", "fastify", "express"].map((name) => codeBlock(`docs/operating/frameworks.md#${name}`)),
   { path, name: path, line: 1, code: example },
+  { path: httpServices, name: httpServices, line: 1, code: greetings },
 ];
 const worker = codeBlock("docs/operating/service.md#a-worker-without-http");
 const acls = codeBlock("docs/operating/security.md#acls");
@@ -65,7 +78,7 @@ async function start(
 test.concurrent.for(services)(
   "$name finishes a request in flight and exits with code 1 after a rejected login",
   async (block, { expect, onTestFinished }) => {
-    // Holds each request until the sample closes its HTTP server.
+    // Holds the request until the sample closes its HTTP server.
     const sample = await start(
       block,
       onTestFinished,
@@ -73,7 +86,7 @@ test.concurrent.for(services)(
         const { emit, close } = HeldServer.prototype;
         let resume;
         HeldServer.prototype.emit = function (...args) {
-          if (args[0] !== "request") return emit.apply(this, args);
+          if (args[0] !== "request" || args[1].url !== "/livez") return emit.apply(this, args);
           resume = () => emit.apply(this, args);
           console.log("request held");
         };
