@@ -1,4 +1,4 @@
-import { type Client, connect, digestAcl, Permission } from "@quorate/core";
+import { type Client, type ConnectOptions, connect, digestAcl, Permission, wireDriver } from "@quorate/core";
 import { joinPath } from "@quorate/core/internal";
 import { deleteOwnNode, ignoreNoNode } from "@quorate/core/recipe";
 import { Group } from "@quorate/liveness";
@@ -7,9 +7,12 @@ import { ServiceRegistry } from "@quorate/registry";
 import { simulate, type World } from "@quorate/testing/simulation";
 import { describe, expect, test } from "vitest";
 import { type LeaseRecipe, leaseRecipes } from "./support/lease-recipes.ts";
+import { withholdingTransport } from "./support/withholding-transport.ts";
 
 interface Scene {
   readonly world: World;
+  /** Loses the service's next request of this kind. */
+  readonly withhold: ReturnType<typeof withholdingTransport>["withhold"];
   readonly service: Client;
   readonly operator: Client;
   /** Starts `action` while the service lacks permissions on all znodes, and corrects the ACLs after `duration`. */
@@ -20,11 +23,16 @@ interface Scene {
 function play(denied: number, scenario: (scene: Scene) => Promise<void>, isEphemeralCorrected = true): Promise<void> {
   return simulate({ runs: 1 }, async (world) => {
     const { connectString } = world.ensemble();
+    const { transport, withhold } = withholdingTransport();
     const aclWith = (perms: number) => [digestAcl("operator", "pw", Permission.all), digestAcl("service", "pw", perms)];
-    const open = (username: string): Promise<Client> =>
-      connect(connectString, { auth: { scheme: "digest", username, password: "pw" }, acl: aclWith(Permission.all) });
+    const open = (username: string, options?: ConnectOptions): Promise<Client> =>
+      connect(connectString, {
+        auth: { scheme: "digest", username, password: "pw" },
+        acl: aclWith(Permission.all),
+        ...options,
+      });
     await using operator = await open("operator");
-    await using service = await open("service");
+    await using service = await open("service", { driver: wireDriver({ transport }) });
     async function grant(perms: number, path = "/"): Promise<void> {
       if (!isEphemeralCorrected && perms === Permission.all && (await operator.exists(path))?.ephemeralOwner) return;
       await ignoreNoNode(operator.setAcl(path, aclWith(perms)));
@@ -38,7 +46,7 @@ function play(denied: number, scenario: (scene: Scene) => Promise<void>, isEphem
       await grant(Permission.all);
     };
     const { session } = service;
-    await scenario({ world, service, operator, deny });
+    await scenario({ world, withhold, service, operator, deny });
     expect(session.signal.aborted).toBe(false);
   });
 }
@@ -71,6 +79,22 @@ describe("if the service still cannot read its own znode", () => {
     "the next holder of $name starts within a minute",
     (recipe) => play(Permission.all, startsNextHolder(recipe), false),
   );
+
+  test("the retried delete removes a znode whose create has lost its response", () =>
+    play(
+      Permission.all,
+      async ({ world, withhold, service, deny }) => {
+        void withhold("create2").then((apply) => apply());
+        const creating = service.create("/claim", null, { mode: "ephemeral" });
+        await expect(creating).rejects.toMatchObject({ outcome: "unknown" });
+        await world.run("1s");
+        await deny(() => deleteOwnNode(service.session, "/claim"));
+        expect(await service.ephemerals()).toEqual(["/claim"]);
+        await world.run("1m");
+        expect(await service.ephemerals()).toEqual([]);
+      },
+      false,
+    ));
 
   test("the retried delete spares the service's newer znode at the same path", () =>
     play(Permission.all, async ({ world, service, operator, deny }) => {

@@ -117,6 +117,17 @@ describe.for<[string, (client: Client) => Promise<{ readonly isPresent: boolean 
     }));
 });
 
+test("a replaced persistent node downloads no write of a successor that has a child", () =>
+  play(0, async ({ world, admin, client, meter }) => {
+    await EphemeralNode.keep(client, path, null, { mode: "persistent" });
+    await world.run("1s");
+    const successor = await EphemeralNode.keep(admin, path, null, { mode: "persistent" });
+    await admin.create(`${path}/child`);
+    await world.run("1s");
+    const write = () => successor.set("x".repeat(100_000)).then(() => world.run("1s"));
+    expect((await meter.measure(write)).bytes).toBeLessThan(2_000);
+  }));
+
 test("a candidate that a quota rejects warns once a minute, and leads when the quota is raised", () =>
   play(0, async ({ world, admin, client, warnings }) => {
     await limitTo(admin, 1);

@@ -129,10 +129,9 @@ export class EphemeralLedger {
     return [...this.#inFlight].some((creates) => creates.some(mayCreate));
   }
 
-  /** Whether the session's last create of this path was confirmed by the time that it had seen `zxid`. */
-  wasCreatedBy(path: string, zxid: bigint | undefined): boolean {
-    const { seenZxid } = this.#owned.get(path) ?? {};
-    return seenZxid !== undefined && zxid !== undefined && seenZxid <= zxid;
+  /** Identifies the session's last create of this path that may have been applied. Any later one has another token. */
+  createToken(path: string): object | undefined {
+    return this.#owned.get(path);
   }
 
   /** Whether the session may own this znode, although there is a sign that it was deleted. */

@@ -6,6 +6,7 @@ import { type KerberosFlags, kerberosIdentityOf } from "./kerberos-identity.ts";
 import { formatDurationOption } from "./option-values.ts";
 import type { Output } from "./output.ts";
 import type { CommonOptions, Run } from "./run.ts";
+import { safeLine } from "./safe-text.ts";
 import { renewableTlsOf, type TlsFileOptions } from "./tls-files.ts";
 
 /** The options of every command that connects to a server. */
@@ -84,6 +85,8 @@ export async function withClient<T>(
   const logger = lineLogger((line, { error, kind }) => {
     // `config watch` accepts a configuration that does not exist yet.
     if (kind === "config-not-created") return;
+    // The error of the first connection does not name the server.
+    if (!isOpen && !out.isJson && line.includes("rejected the login")) out.warn(safeLine(line));
     if (isOpen && !(error instanceof CommandError) && codeOf(error) !== "INVALID_ENTRY") out.log(line, kind);
   });
   const client = await (shell === undefined ? openClient(run, options, { logger, ...extra }) : shell.connected(run));

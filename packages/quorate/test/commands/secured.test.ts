@@ -190,3 +190,11 @@ describe("after the server rejects its login", () => {
     expect(await running.result).toMatchObject({ status: 7 });
   });
 });
+
+test("a command whose login is rejected names the server, except with --json", async () => {
+  await using strict = await EmbeddedServer.start({ saslUsers: { app: "right" } });
+  vi.stubEnv("QUORATE_AUTH", "sasl:app:wrong");
+  const stderr = expect.stringContaining(`${strict.connectString} rejected the login`);
+  expect(await call(["ls", "/"], strict)).toMatchObject({ status: 5, stderr });
+  expect(JSON.parse((await call(["ls", "/", "--json"], strict)).stderr)).toHaveProperty("error");
+});

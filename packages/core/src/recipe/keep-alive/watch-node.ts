@@ -39,9 +39,9 @@ export function watchExistence(
     return (await list.reply).children.includes(nodeName(path));
   };
   /** A watch on the parent fires for each sibling, so only an unreadable occupant gets one. */
-  const isStillOccupied = async ({ numChildren }: Stat): Promise<boolean> => {
-    // Either read proves the read permission, and an empty listing is the smaller one.
-    const read = watchOnce(session, { kind: numChildren === 0 ? "children" : "data", path }, changed);
+  const isStillOccupied = async ({ numChildren, dataLength }: Stat): Promise<boolean> => {
+    // Either read proves the read permission, so this takes the smaller one. A name has about 40 bytes.
+    const read = watchOnce(session, { kind: numChildren * 40 <= dataLength ? "children" : "data", path }, changed);
     cancels.push(read.cancel);
     const found = await catchNoAuth(ignoreNoNode(read.reply));
     // Some servers report that an unreadable znode exists, but not its deletion.
