@@ -79,3 +79,48 @@ describe.for(["3.8.0", "3.9.6"])("on ZooKeeper %s", (version) => {
       }),
   );
 });
+
+describe("with new and existing keys below one parent", () => {
+  const existing = Array.from({ length: 200 }, (_, index) => `/locks/old-${index}`);
+
+  it.for([5, 90])("a lock costs at most 0.5 commits if %i in 100 keys are new", (percentNew) =>
+    simulate(runs(1), async (world) => {
+      const { connectString } = world.ensemble({ members: 1 });
+      const [client, observer] = [await connect(connectString), await connect(connectString)];
+      await Promise.all(["/locks", ...existing].map((path) => observer.create(path)));
+      let next = 0;
+      const zxidAfter = async (last: number): Promise<bigint> => {
+        const work = async (): Promise<void> => {
+          while (++next < last) {
+            const isNew = (next * 37) % 100 < percentNew;
+            await new Mutex(client, isNew ? `/locks/${next}` : (existing[next % 200] as string)).run(() => {});
+          }
+        };
+        await Promise.all(Array.from({ length: 32 }, work));
+        return (await observer.set("/locks", "")).mzxid;
+      };
+      const before = await zxidAfter(3_000);
+      expect(Number((await zxidAfter(5_000)) - before) / 2_000).toBeLessThanOrEqual(0.5);
+    }),
+  );
+
+  it("a remembered directory that another client has deleted costs as much as a new key without a prediction", () =>
+    simulate(runs(1), async (world) => {
+      const { connectString } = world.ensemble({ members: 1 });
+      const { transport, requests } = withholdingTransport();
+      const client = await connect(connectString, { driver: wireDriver({ transport }) });
+      const other = await connect(connectString);
+      await Promise.all(["/locks", "/locks/old"].map((path) => other.create(path)));
+      const requestsOf = async (path: string): Promise<string[]> => {
+        requests.length = 0;
+        expect(await new Mutex(client, path).run(async () => (await other.children(path)).length)).toBe(1);
+        return [...requests];
+      };
+      const unpredicted = await requestsOf("/locks/first");
+      await lockNewKeys(client, "/locks", 20);
+      const mispredicted = await requestsOf("/locks/old");
+      expect(await requestsOf("/locks/old")).toHaveLength(mispredicted.length - 1);
+      await other.delete("/locks/old");
+      expect(await requestsOf("/locks/old")).toEqual(unpredicted);
+    }));
+});

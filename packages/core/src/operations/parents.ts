@@ -6,7 +6,7 @@
 import { type Acl, CreateMode, type Reply } from "@quorate/protocol";
 import { UnsupportedError } from "../errors/client-errors.ts";
 import { NoAuthError, NodeExistsError, NoNodeError } from "../errors/server-errors.ts";
-import { ancestors } from "../znode/path.ts";
+import { ancestors, parentPath } from "../znode/path.ts";
 import type { CreateOperation, Parents } from "./creation.ts";
 import { beforeLateWrite, type InternalCallOptions, type RequestExecutor } from "./request-executor.ts";
 import type { Created } from "./znode-types.ts";
@@ -29,6 +29,7 @@ export async function createWithParents(
   for (;;) {
     try {
       const { path, stat } = await executor.call(operation, "write", options);
+      if (isContender) executor.predictor?.found(parentPath(path));
       return { path: executor.chroot.toClient(path), stat };
     } catch (error) {
       if (!(error instanceof NoNodeError) || parents === false) throw error;
