@@ -3,13 +3,23 @@ import { readFile, writeFile } from "node:fs/promises";
 import { type Agent, type IncomingMessage, request } from "node:http";
 import { RunningProcess } from "../support/running-process.ts";
 import { CompiledBlocks } from "./compile.ts";
-import { codeBlock } from "./documents.ts";
+import { type CodeBlock, codeBlock } from "./documents.ts";
+import { expressSample } from "./express-sample.ts";
+
+/** Applies the changes that the section on PM2 describes. */
+function underPm2(service: CodeBlock): CodeBlock {
+  const listener = codeBlock("docs/operating/service.md#pm2").code;
+  const exporter = codeBlock("docs/operating/service.md#pm2 2").code.replace(/^import .*/, "");
+  const code = service.code.replace(/^const metrics = .*/m, listener + exporter).replace(/.*"\/metrics".*\n/, "");
+  return { ...service, code };
+}
 
 const blocks = {
   service: codeBlock("docs/operating/service.md#with-jobs-probes-and-metrics"),
+  PM2: underPm2(codeBlock("docs/operating/service.md#with-jobs-probes-and-metrics")),
   NestJS: codeBlock("docs/operating/frameworks.md#nestjs"),
   Fastify: codeBlock("docs/operating/frameworks.md#fastify"),
-  Express: codeBlock("docs/operating/frameworks.md#express"),
+  Express: expressSample,
 };
 
 export type SampleName = keyof typeof blocks;

@@ -162,7 +162,7 @@ test("as a worker of PM2, the service sample serves its metrics only on the work
   const [metricsPort = 0] = await reserved.take(1);
   const asWorker = (code: string): string =>
     `Object.assign(process.env, { NODE_APP_INSTANCE: "${metricsPort - 9464}", OTEL_EXPORTER_PROMETHEUS_HOST: "127.0.0.1" });${code}`;
-  await using running = await samples.start("service", stage.server.connectString, asWorker);
+  await using running = await samples.start("PM2", stage.server.connectString, asWorker);
   const port = await portOf(running);
   expect((await fetch(`http://127.0.0.1:${port}/metrics`)).status).toBe(404);
   expect(await (await fetch(`http://127.0.0.1:${metricsPort}/metrics`)).text()).toContain("quorate_client_count");

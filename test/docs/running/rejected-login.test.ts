@@ -10,6 +10,7 @@ import { eventually } from "../../support/eventually.ts";
 import { RunningProcess } from "../../support/running-process.ts";
 import { CompiledBlocks } from "../compile.ts";
 import { type CodeBlock, codeBlock } from "../documents.ts";
+import { expressSample } from "../express-sample.ts";
 import { listeningPortOf } from "../service-samples.ts";
 
 const path = "examples/kubernetes/src/serve.ts";
@@ -31,7 +32,8 @@ const greetings = ["running-service", "greetings", "serve"]
 const services = [
   codeBlock("docs/operating/service.md#a-whole-service"),
   codeBlock("docs/operating/service.md#with-jobs-probes-and-metrics"),
-  ...["nestjs", "fastify", "express"].map((name) => codeBlock(`docs/operating/frameworks.md#${name}`)),
+  ...["nestjs", "fastify"].map((name) => codeBlock(`docs/operating/frameworks.md#${name}`)),
+  expressSample,
   { path, name: path, line: 1, code: example },
   { path: httpServices, name: httpServices, line: 1, code: greetings },
 ];

@@ -173,15 +173,19 @@ test("a close hook waits for a lock for the stated time, and longer if timeoutMs
   const wait: Wait = async (server, options) => {
     const client = await open(server);
     await start(lock, client);
+    // A listening server makes the drain take its default of 5 s.
+    const http = Object.defineProperty(createServer(), "listening", { value: true });
     const hook = new Promise<void>((resolve) => {
-      void client.shutdown({ ...options, httpServers: [{ server: createServer(), close: async () => resolve() }] });
+      void client.shutdown({ ...options, httpServers: [{ server: http, close: async () => resolve() }] });
     });
     const seconds = await secondsUntil(hook);
     await client.shutdown();
     return seconds;
   };
-  await expectWait(wait, {}, figure(section, /hooks wait only ([\d.]+) s/));
-  await expectWait(wait, { timeoutMs: (2 * 30 + figure(section, /twice the work plus (\d+) s/)) * 1_000 }, 30);
+  const page = read("concepts/cancellation").replace(/\s+/g, " ");
+  const seconds = figure(page, /hooks wait until (\d+) s/);
+  await expectWait(wait, {}, seconds);
+  await expectWait(wait, { timeoutMs: 28_000 + 20_000 * figure(page, /add (\d+) s to `timeoutMs`/) }, seconds + 20);
 });
 
 test("close() waits for the stated time if the write of a snapshot file hangs", async () => {
@@ -195,7 +199,6 @@ test.for([
   ["recipes/shards", /gives the callback (\d+) s/, "shutdown() waits for jobs"],
   ["recipes/leader", /`drainTimeoutMs` +\| (\d+),000/, "the next leader"],
   ["recipes/shards", /`drainTimeoutMs` +\| (\d+),000/, "the next leader"],
-  ["recipes/locks", /the lock is (\d+) s old/, "shutdown() waits for all"],
   ["operating/service", /`shutdown\(\)` +\| (\d+) s/, "shutdown() waits for all"],
   ["concepts/cancellation", /^\| `timeoutMs` +\| (\d+),000/m, "shutdown() waits for all"],
 ] as const)("%s.md agrees with the table of stops in %s", ([page, pattern, row]) => {

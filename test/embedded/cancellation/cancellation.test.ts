@@ -8,17 +8,30 @@ import { type Call, calls, loop, loopEnded } from "./calls.ts";
 const triggers = ["abort", "close", "close without a server", "drain"] as const;
 type Trigger = (typeof triggers)[number];
 
-/** The rows of the manual's table, one for each call that a row names. */
-const documented = readFileSync("docs/concepts/cancellation.md", "utf8")
+const rows = readFileSync("docs/concepts/cancellation.md", "utf8")
   .replace(/^[^]*## How each call ends/, "")
   .split("\n")
-  .filter((line) => line.startsWith("| `"))
-  .flatMap((line) => {
+  .filter((line) => /^\| (`|other )/.test(line))
+  .map((line) => {
     const [, names = "", condition = "", abort = "", close = ""] = line
       .split("|")
       .map((cell) => cell.replaceAll("`", "").trim());
-    return names.split(", ").map((name) => ({ name: condition === "" ? name : `${name}, ${condition}`, abort, close }));
+    return { names, condition, abort, close };
   });
+
+/** The calls that have no row of their own. */
+function othersOf(row: string): string[] {
+  const isIterator = (name: string): boolean => /\b(states|watch\w*|changes|observe)\(\)$/.test(name);
+  return Object.keys(calls).filter(
+    (name) => !name.includes(", ") && isIterator(name) === row.startsWith("other iterators"),
+  );
+}
+
+/** The rows of the manual's table, one for each call that a row covers. */
+const documented = rows.flatMap(({ names, condition, abort, close }) => {
+  const covered = condition === "" ? othersOf(names) : names.split(", ").map((name) => `${name}, ${condition}`);
+  return covered.map((name) => ({ name, abort, close }));
+});
 
 test("connect() rejects with CONNECT when its signal aborts", async () => {
   await using server = await EmbeddedServer.start();
@@ -30,7 +43,7 @@ test("connect() rejects with CONNECT when its signal aborts", async () => {
   await expect(connecting).rejects.toMatchObject({ code: "CONNECT" });
 });
 
-test("the table in docs/concepts/cancellation.md names exactly the calls that are tested", () => {
+test("the table in docs/concepts/cancellation.md covers exactly the calls that are tested", () => {
   expect(documented.map(({ name }) => name).sort()).toEqual(Object.keys(calls).sort());
 });
 
