@@ -91,13 +91,13 @@ test.each(["locks", "leader", "config", "registry", "liveness"])(
   },
 );
 
-test("the manual's index starts with a guide of eleven pages and at most 20,000 words, with Getting started", () => {
+test("the manual's index starts with a guide of eleven pages and at most 17,800 words, with Getting started", () => {
   const [guide] = sections();
   expect(guide?.title).toBe("Guide");
   const pages = ["docs/getting-started.md", ...(guide?.paths ?? [])];
   expect(pages).toHaveLength(11);
   const words = pages.reduce((sum, path) => sum + countAllWords(readFileSync(path, "utf8")), 0);
-  expect(words, "move rare cases to a page outside the guide").toBeLessThanOrEqual(20_000);
+  expect(words, "move rare cases to a page outside the guide").toBeLessThanOrEqual(17_800);
 });
 
 test("sections() returns the links in list items, and ignores those in prose", () => {

@@ -70,8 +70,8 @@ describe("a project with only @quorate/lock and its dependencies", () => {
     await consumer.run(process.execPath, `node_modules/typescript-${version}/bin/tsc`, "-p", ".");
   });
 
-  test("compiles and runs with the tsconfig of Getting started", async () => {
-    const path = "docs/getting-started.md";
+  test("compiles and runs with the tsconfig of the manual", async () => {
+    const path = "docs/reference/runtimes.md";
     const [settings] = codeBlocks({ path, text: await readFile(path, "utf8") }, "json");
     await consumer.write("guide/tsconfig.json", settings?.code ?? "no settings");
     await consumer.write("guide/example.ts", await readmeExample());

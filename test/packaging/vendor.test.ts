@@ -10,8 +10,8 @@ const commandsOf = (name: string): string[] => codeBlock(name, "sh").code.replac
 
 const [pack = "", install = ""] = commandsOf("README.md#install");
 
-test.each(["install", "upgrading-the-tarballs"])("getting-started.md#%s has the README's commands", (section) => {
-  expect(commandsOf(`docs/getting-started.md#${section}`)).toEqual([pack, install]);
+test("Getting started has the README's commands", () => {
+  expect(commandsOf("docs/getting-started.md#install")).toEqual([pack, install]);
 });
 
 test("npm ci installs the vendored tarballs in a second checkout, and the new code after an upgrade", async () => {

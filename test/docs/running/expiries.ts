@@ -202,7 +202,7 @@ export const expiries: Readonly<Record<string, Expiry>> = {
     ...reports(creates("/config/billing", '{"logLevel":"info","db":{"host":"db.internal"}}'), "db.internal"),
     ready: (_, running) => running.waitForOutput("localhost"),
   },
-  "docs/recipes/config.md#a-canary": {
+  "docs/recipes/config-rollout.md#a-canary": {
     ...reports(creates("/config/search-canaries/search-0", '{"poolSize":8}'), "poolSize: 8"),
     ready: (_, running) => running.waitForOutput("poolSize: 4"),
   },
@@ -212,7 +212,6 @@ export const expiries: Readonly<Record<string, Expiry>> = {
   },
   "docs/operating/frameworks.md#nestjs": serves("orders"),
   "docs/operating/frameworks.md#fastify": serves("orders"),
-  "docs/operating/frameworks.md#express": serves("orders"),
   "docs/getting-started.md#when-the-connection-breaks": {
     ready: (_, running) => running.waitForOutput("connected"),
     continues: (_, running) => running.waitForOutput(/^connected\n[^]*^connected\n/m),

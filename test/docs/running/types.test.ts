@@ -9,7 +9,7 @@ test("every ts block of the documents type-checks", () => {
 });
 
 /** The settings that the manual gives its readers. They resolve Quorate to its built declarations. */
-const manualConfig = JSON.parse(codeBlock("docs/getting-started.md#typescript", "json").code) as TsConfig;
+const manualConfig = JSON.parse(codeBlock("docs/reference/runtimes.md#typescript", "json").code) as TsConfig;
 
 const blockOf = (code: string): CodeBlock => ({ path: "inline", name: "inline", line: 1, code });
 
