@@ -9,6 +9,7 @@ import { quorumRead } from "../operations/quorum-read.ts";
 import { beforeLateWrite, type InternalCallOptions, storedVersion } from "../operations/request-executor.ts";
 import type { Znode } from "../operations/znode-types.ts";
 import { type BackoffOptions, backoffMs } from "../retry/backoff.ts";
+import type { Session } from "../session/session.ts";
 import { checkClient } from "./check-client.ts";
 import { backOff } from "./retry.ts";
 import { isFresh, isSameWrite, markFresh, readBase, ZnodeReplacedError } from "./write-base.ts";
@@ -82,74 +83,103 @@ export async function compareAndSet(
   options: CompareAndSetOptions = {},
 ): Promise<WriteResult> {
   checkClient(client, { op: "compareAndSet", path });
-  const { acl, parents = "container", isIdempotent = false, transaction, isAwaited = () => false } = options;
   const { signal, timeoutMs } = options;
-  const callOptions = { signal, timeoutMs };
-  const guarded = options.isUnconditional === true ? undefined : base;
   const recheck = (options as InternalCallOptions)[beforeLateWrite];
   const session = recheck && client.session;
-  let isOutdated = false;
-  const checkBase = async (): Promise<void> => {
-    if (guarded === undefined) return;
-    isOutdated = !isSameWrite(await currentStat(client, path, callOptions), guarded.stat);
-    if (isOutdated) throw new BadVersionError(ErrorCode.BAD_VERSION, { op: "set", path });
-  };
-  const checkLate = async (): Promise<void> => {
-    await checkBase();
-    await recheck?.();
-  };
-  const send = async (): Promise<Stat> => {
-    const writing: InternalCallOptions = { signal, timeoutMs, [beforeLateWrite]: checkLate };
-    if (transaction !== undefined) return transaction.commit(data, writing);
-    if (base !== undefined)
-      return client.set(path, data, Object.assign(writing, { [storedVersion]: base.stat.version }));
-    return (await client.create(path, data, { ...writing, parents, ...(acl && { acl }) })).stat;
-  };
-  const write = async (): Promise<Stat> => {
-    if (guarded !== undefined && !isFresh(guarded)) await checkLate();
-    const stat = await send();
-    if (guarded !== undefined) assertFollows(stat, guarded.stat, path);
-    markFresh(stat);
-    return stat;
-  };
-  const determineOutcome = (): Promise<WriteOutcome> =>
-    quorumRead(client, path, callOptions, async () => {
-      const outcome = await transaction?.fate();
-      if (outcome !== undefined && outcome.kind !== "unknown") return outcome;
-      return inferOutcome(await ignoreNoNode(client.get(path, callOptions)), base, data, isIdempotent);
-    });
-  /** Whether `recheck` has stopped a retry. Within one session, the earlier write was proven not to be applied. */
-  const isWithdrawn = (error: unknown): boolean =>
-    error instanceof AbortedError && error.outcome === "not-applied" && client.session === session;
-  let lost: unknown;
-  let failures = 0;
-  /** After a lost response, any other error would wrongly say that nothing was applied. */
-  const backOffOrThrowLost = async (error: unknown): Promise<undefined> => {
-    if (!isTransientAcrossSessions(error) || !isAwaited(lost)) throw lost;
-    await backOff(client, error, failures++, signal).catch(() => Promise.reject(lost));
-  };
-  for (;;) {
-    try {
-      return { kind: "written", stat: await write() };
-    } catch (error) {
-      if (isResponseLost(error)) lost ??= error;
-      else if (lost === undefined && isConflict(error)) return { kind: "overtaken" };
-      else if (lost === undefined || isWithdrawn(error)) throw error;
-      else if (!(isConflict(error) || isServerUnavailable(error))) await backOffOrThrowLost(error);
-    }
-    let outcome: WriteOutcome | undefined;
-    while (outcome === undefined) outcome = await determineOutcome().catch(backOffOrThrowLost);
-    if (outcome.kind === "unknown") throw lost;
-    if (outcome.kind !== "not-applied") return outcome;
-    // The transaction sees the base's version, but a different write produced it: the data was restored from a backup.
-    if (isOutdated) throw lost;
-    // A write of an earlier session may still be in flight. Only a retry on the same base would exclude it.
-    await recheck?.().catch((error: unknown) => Promise.reject(client.session === session ? error : lost));
+  const write: Write = { client, path, base, data, options, callOptions: { signal, timeoutMs }, recheck, session };
+  try {
+    return await attempt(write);
+  } catch (error) {
+    if (isResponseLost(error)) return await recover(write, error);
+    if (isConflict(error)) return { kind: "overtaken" };
+    throw error;
   }
 }
 
+/** One call of `compareAndSet()`. */
+interface Write {
+  readonly client: Client;
+  readonly path: string;
+  readonly base: Znode | undefined;
+  readonly data: Uint8Array;
+  readonly options: CompareAndSetOptions;
+  readonly callOptions: CallOptions;
+  /** The caller's own check before a delayed or retried write. It rejects if the write is no longer wanted. */
+  readonly recheck: (() => Promise<void>) | undefined;
+  /** The session in which a call with a `recheck` began. */
+  readonly session: Session | undefined;
+  /** Whether the last check has found that the znode is no longer the base. */
+  isOutdated?: boolean;
+}
+
+/** Checks the base unless it is fresh, sends the write, and checks that it has reached the base's znode. */
+async function attempt(write: Write): Promise<WriteResult> {
+  const guarded = write.options.isUnconditional === true ? undefined : write.base;
+  if (guarded !== undefined && !isFresh(guarded)) await checkBeforeWrite(write, guarded);
+  const stat = await send(write, { ...write.callOptions, [beforeLateWrite]: () => checkBeforeWrite(write, guarded) });
+  if (guarded !== undefined) assertFollows(stat, guarded.stat, write.path);
+  markFresh(stat);
+  return { kind: "written", stat };
+}
+
+/** @throws BadVersionError if the znode is no longer `guarded`; the error of `recheck` */
+async function checkBeforeWrite(write: Write, guarded: Znode | undefined): Promise<void> {
+  if (guarded !== undefined) {
+    write.isOutdated = !isSameWrite(await currentStat(write), guarded.stat);
+    if (write.isOutdated) throw new BadVersionError(ErrorCode.BAD_VERSION, { op: "set", path: write.path });
+  }
+  await write.recheck?.();
+}
+
+async function send({ client, path, base, data, options }: Write, writing: InternalCallOptions): Promise<Stat> {
+  const { acl, parents = "container", transaction } = options;
+  if (transaction !== undefined) return transaction.commit(data, writing);
+  if (base !== undefined) return client.set(path, data, Object.assign(writing, { [storedVersion]: base.stat.version }));
+  return (await client.create(path, data, { ...writing, parents, ...(acl && { acl }) })).stat;
+}
+
+/**
+ * Determines the outcome of a write whose response was lost, and retries the write while it is proven not to be applied.
+ *
+ * @throws `lost` instead of a later error, which would wrongly say that nothing was applied
+ */
+async function recover(write: Write, lost: unknown): Promise<WriteResult> {
+  const { client, options, recheck, session } = write;
+  let failures = 0;
+  const backOffOrThrowLost = async (error: unknown): Promise<undefined> => {
+    if (!isTransientAcrossSessions(error) || !options.isAwaited?.(lost)) throw lost;
+    await backOff(client, error, failures++, write.callOptions.signal).catch(() => Promise.reject(lost));
+  };
+  for (;;) {
+    const outcome = await determineOutcome(write).catch(backOffOrThrowLost);
+    if (outcome === undefined) continue;
+    if (outcome.kind === "unknown") throw lost;
+    if (outcome.kind !== "not-applied") return outcome;
+    // The transaction sees the base's version, but a different write produced it: the data was restored from a backup.
+    if (write.isOutdated === true) throw lost;
+    // A write of an earlier session may still be in flight. Only a retry on the same base would exclude it.
+    await recheck?.().catch((error: unknown) => Promise.reject(client.session === session ? error : lost));
+    try {
+      return await attempt(write);
+    } catch (error) {
+      // `recheck` has stopped the retry. Within one session, the earlier write was proven not to be applied.
+      if (error instanceof AbortedError && error.outcome === "not-applied" && client.session === session) throw error;
+      // Even a conflict needs the next check, because the lost write may have caused it.
+      if (!(isResponseLost(error) || isConflict(error) || isServerUnavailable(error))) await backOffOrThrowLost(error);
+    }
+  }
+}
+
+function determineOutcome({ client, path, base, data, options, callOptions }: Write): Promise<WriteOutcome> {
+  return quorumRead(client, path, callOptions, async () => {
+    const outcome = await options.transaction?.fate();
+    if (outcome !== undefined && outcome.kind !== "unknown") return outcome;
+    return inferOutcome(await ignoreNoNode(client.get(path, callOptions)), base, data, options.isIdempotent);
+  });
+}
+
 /** The sync is pipelined with the read. It prevents a lagging server from returning a znode that has been deleted. */
-async function currentStat(client: Client, path: string, callOptions: CallOptions): Promise<Stat | undefined> {
+async function currentStat({ client, path, callOptions }: Write): Promise<Stat | undefined> {
   try {
     return (await Promise.all([client.sync(path, callOptions), client.exists(path, callOptions)]))[1];
   } catch (error) {
@@ -171,7 +201,7 @@ function inferOutcome(
   found: Znode | undefined,
   base: Znode | undefined,
   data: Uint8Array,
-  isIdempotent: boolean,
+  isIdempotent = false,
 ): WriteOutcome {
   if (isSameWrite(found?.stat, base?.stat)) return { kind: "not-applied" };
   if (found === undefined) return { kind: "unknown" };
