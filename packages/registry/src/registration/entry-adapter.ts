@@ -11,7 +11,8 @@ export interface Registered<Payload = unknown> {
   readonly hasDefaultAddress: boolean;
 }
 
-interface Revision extends Registered {
+/** The kept node's data: the encoded entry, together with the details that it was encoded from. */
+interface Revision extends Registered, Buffer {
   /**
    * Shared by all revisions since the application last set `enabled`. An operator changes the setting of the stored
    * revision, and so that of pending updates, except for those that set `enabled` themselves.
@@ -32,7 +33,6 @@ interface EntryAdapterOptions {
 export class EntryAdapter implements DataAdapter {
   readonly #client: Client;
   readonly #options: EntryAdapterOptions;
-  readonly #revisions = new WeakMap<Buffer, Revision>();
   /** Whether the application has used its payload to go out of service. That status is not an operator's change. */
   #hasOwnStatus = false;
   #rewrite: () => void = () => {};
@@ -48,22 +48,21 @@ export class EntryAdapter implements DataAdapter {
    * @param previous the node's data, if the new data inherits `enabled` from it
    * @throws InvalidArgumentError
    */
-  encode({ instance, hasDefaultAddress }: Registered, op: "register" | "update", previous?: Data): Data {
+  encode({ instance, hasDefaultAddress }: Registered, op: "register" | "update", previous?: Data): Revision {
     const { enabled, payload } = instance;
-    const data = Buffer.from(encodeInstance(instance, this.#options.springCloud, op));
-    const setting = previous === undefined ? { enabled } : this.#revisionOf(previous).setting;
-    this.#revisions.set(data, { instance, hasDefaultAddress, setting });
+    const text = encodeInstance(instance, this.#options.springCloud, op);
+    const setting = previous === undefined ? { enabled } : revisionOf(previous).setting;
     // With `springCloud`, the fields of a payload become its metadata.
     this.#hasOwnStatus ||= isOutOfService(payload) || isOutOfService({ metadata: payload });
-    return data;
+    return Object.assign(Buffer.from(text), { instance, hasDefaultAddress, setting });
   }
 
   registeredIn(data: Data): Registered {
-    return this.#revisionOf(data);
+    return revisionOf(data);
   }
 
   isEnabled(data: Data): boolean {
-    return this.#revisionOf(data).setting.enabled;
+    return revisionOf(data).setting.enabled;
   }
 
   async prepare(session: Session): Promise<void> {
@@ -72,10 +71,11 @@ export class EntryAdapter implements DataAdapter {
   }
 
   adapt(data: Data): Data {
-    const { instance, setting } = this.#revisionOf(data);
+    const revision = revisionOf(data);
+    const { instance, setting } = revision;
     const enabled = setting.enabled && !drainOf(this.#client).signal.aborted;
-    const bytes = data as Buffer;
-    const entry = enabled === instance.enabled ? bytes.toString() : entryWithEnabled(instance.path, bytes, enabled);
+    const entry =
+      enabled === instance.enabled ? revision.toString() : entryWithEnabled(instance.path, revision, enabled);
     return this.#options.guard?.adapt(entry) ?? entry;
   }
 
@@ -85,7 +85,7 @@ export class EntryAdapter implements DataAdapter {
   }
 
   onEdit(stored: Uint8Array | null, written: Data): void {
-    const { instance, setting } = this.#revisionOf(written);
+    const { instance, setting } = revisionOf(written);
     const enabled = this.#enabledIn(stored, instance);
     if (enabled === true && drainOf(this.#client).signal.aborted) this.#rewrite();
     else setting.enabled = enabled ?? setting.enabled;
@@ -102,8 +102,10 @@ export class EntryAdapter implements DataAdapter {
       return undefined;
     }
   }
+}
 
-  #revisionOf(data: Data): Revision {
-    return this.#revisions.get(data as Buffer) as Revision;
-  }
+/** The kept node passes its data back as it was given. */
+function revisionOf(data: Data): Revision {
+  if (Buffer.isBuffer(data) && "setting" in data) return data as Revision;
+  throw new TypeError("the data of a registration's node must come from encode()");
 }
