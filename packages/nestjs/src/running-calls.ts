@@ -1,4 +1,4 @@
-import { pause } from "@quorate/core/internal";
+import { resolvesWithin } from "@quorate/core/internal";
 
 /** The calls of decorated methods that shutdown has to wait for. */
 export class RunningCalls {
@@ -20,15 +20,11 @@ export class RunningCalls {
   }
 
   /** Resolves with true when no call is running, or with false after the timeout. */
-  async waitForAll(timeoutMs: number): Promise<boolean> {
-    const done = new AbortController();
-    const isIdle = await Promise.race([this.#settled(done.signal), pause(timeoutMs, done.signal)]);
-    done.abort();
-    return isIdle === true;
+  waitForAll(timeoutMs: number): Promise<boolean> {
+    return resolvesWithin(timeoutMs, this.#settled());
   }
 
-  async #settled(signal: AbortSignal): Promise<true> {
-    while (this.#names.size > 0 && !signal.aborted) await Promise.allSettled(this.#names.keys());
-    return true;
+  async #settled(): Promise<void> {
+    while (this.#names.size > 0) await Promise.allSettled(this.#names.keys());
   }
 }

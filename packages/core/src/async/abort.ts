@@ -83,6 +83,14 @@ export function pause(delayMs: number, ...signals: readonly (AbortSignal | undef
   });
 }
 
+/** Resolves with true as soon as `work` resolves, or with false after the timeout. Rejects if `work` does so in time. */
+export function resolvesWithin(timeoutMs: number, work: Promise<unknown>): Promise<boolean> {
+  const over = new AbortController();
+  return Promise.race([work.then(() => true), pause(timeoutMs, over.signal).then(() => false)]).finally(() =>
+    over.abort(),
+  );
+}
+
 /** Resolves as soon as one of the signals aborts. It does not keep the process alive. */
 export function untilAborted(...signals: readonly AbortSignal[]): Promise<void> {
   return new Promise((resolve) => {

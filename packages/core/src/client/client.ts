@@ -7,6 +7,7 @@ import {
   signalOptionNames,
   validatePath,
 } from "../arguments/arguments.ts";
+import { resolvesWithin } from "../async/abort.ts";
 import { type CallOptions, checkCallOptions, type ErrorContext, withDeadline } from "../async/deadline.ts";
 import { Gate, type WaitOptions } from "../async/gate.ts";
 import { LatestValue } from "../async/latest-value.ts";
@@ -48,7 +49,7 @@ import { EnsembleFollower } from "./ensemble-follower.ts";
 import type { ResolvedOptions } from "./options.ts";
 import { Servers } from "./servers.ts";
 import { followService } from "./service-follower.ts";
-import { resolvesWithin, Shutdown, type ShutdownOptions } from "./shutdown.ts";
+import { Shutdown, type ShutdownOptions } from "./shutdown.ts";
 
 const closeOptions: OptionNames<{ readonly timeoutMs?: number | undefined }> = defineCallOptions({ timeoutMs: true });
 

@@ -6,7 +6,7 @@
 
 import { defineCallOptions, type OptionNames } from "../arguments/arguments.ts";
 import { checkNumber } from "../arguments/ranges.ts";
-import { pause } from "../async/abort.ts";
+import { pause, resolvesWithin } from "../async/abort.ts";
 import { checkCallOptions } from "../async/deadline.ts";
 import type { Logger } from "../diagnostics/logger.ts";
 import { noop } from "../runtime/noop.ts";
@@ -122,11 +122,4 @@ export class Shutdown {
     const closing = client.close({ timeoutMs: Math.min(2_000, msLeftFor("close")) });
     await resolvesWithin(msLeftFor("close"), closing);
   }
-}
-
-export async function resolvesWithin(timeoutMs: number, work: Promise<unknown>): Promise<boolean> {
-  const resolved = new AbortController();
-  void work.then(() => resolved.abort());
-  await pause(timeoutMs, resolved.signal);
-  return resolved.signal.aborted;
 }

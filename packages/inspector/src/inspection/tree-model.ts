@@ -1,5 +1,14 @@
 import type { Client, TreeCache } from "@quorate/core";
-import { clampDelay, Notifier, onAbort, onStaleChange, parentPath, pause, wallClockMs } from "@quorate/core/internal";
+import {
+  clampDelay,
+  Notifier,
+  onAbort,
+  onStaleChange,
+  parentPath,
+  pause,
+  resolvesWithin,
+  wallClockMs,
+} from "@quorate/core/internal";
 import type { HoldRecord, Item, ItemKind } from "../view.ts";
 import { cachedData } from "./cached-data.ts";
 import { LiveDiagnosis } from "./diagnosis/live-diagnosis.ts";
@@ -141,9 +150,7 @@ export class TreeModel {
    * together.
    */
   async #settled(cache: TreeCache): Promise<void> {
-    const over = new AbortController();
-    await Promise.race([cache.settled(), pause(maxSettleMs, over.signal)]);
-    over.abort();
+    await resolvesWithin(maxSettleMs, cache.settled());
   }
 
   /** @param diagnosis undefined while the cache is stale: every recipe would seem to have stopped */
