@@ -1,5 +1,6 @@
 import type { Attributes } from "@opentelemetry/api";
 import type { OperationTrace } from "@quorate/core";
+import { isError } from "@quorate/core/internal";
 
 /** The name of the meter and of the tracer. */
 export const scopeName = "@quorate/otel";
@@ -21,14 +22,6 @@ export function operationAttributes({ op }: OperationTrace, error: unknown): Att
   attributes["db.response.status_code"] = code;
   if (!expectedCodes.has(code)) attributes["error.type"] = code;
   return attributes;
-}
-
-/**
- * Also recognizes errors from another realm, as under Jest. This duplicates core's function, because this package does
- * not load core at run time.
- */
-export function isError(value: unknown): value is Error {
-  return value instanceof Error || /^\[object (?:Error|DOMException)\]$/.test(Object.prototype.toString.call(value));
 }
 
 /** The error's `code`, which is stable for Quorate's errors, or else its name. */

@@ -2,7 +2,8 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { tracingChannel } from "node:diagnostics_channel";
 import { type Context, context, type Span, SpanKind, SpanStatusCode, type Tracer, trace } from "@opentelemetry/api";
 import type { WaitTrace } from "@quorate/core";
-import { errorType, isError, operationAttributes } from "./attributes.ts";
+import { isError } from "@quorate/core/internal";
+import { errorType, operationAttributes } from "./attributes.ts";
 import { attributeSharedWork, linksOf } from "./callers.ts";
 import { listen, subscribeToActions } from "./channels.ts";
 

@@ -1,6 +1,5 @@
 import type { Stat } from "@quorate/core";
-import { joinPath } from "@quorate/core/internal";
-import { tryParseJson } from "./json.ts";
+import { joinPath, tryParseJson } from "@quorate/core/internal";
 import { instant, parseInstant } from "./wall-clock.ts";
 
 // The pauses and triggers of a schedule. They have their own znode, because earlier releases drop unknown fields

@@ -1,4 +1,4 @@
-import { tryParseJson } from "./json.ts";
+import { tryParseJson } from "@quorate/core/internal";
 import { pendingTimes } from "./next-step.ts";
 import { parseState } from "./state.ts";
 import { instant } from "./wall-clock.ts";

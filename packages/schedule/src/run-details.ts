@@ -1,5 +1,4 @@
-import { describeError } from "@quorate/core/internal";
-import { tryParseJson } from "./json.ts";
+import { describeError, tryParseJson } from "@quorate/core/internal";
 
 /** The fields of a stored run that earlier releases do not know. */
 export interface RunDetails {

@@ -8,6 +8,7 @@ import {
   isSameWrite,
   joinPath,
   type Schema,
+  tryParseJson,
   validatePath,
 } from "@quorate/core/internal";
 import {
@@ -19,7 +20,6 @@ import {
   withDeadline,
 } from "@quorate/core/recipe";
 import { type Control, controlPath, decodeControl, noControl, pausedSince, pendingTriggers } from "./control.ts";
-import { tryParseJson } from "./json.ts";
 import { type RunDetails, unpackDetails } from "./run-details.ts";
 import type { ScheduleSpec } from "./spec.ts";
 import { parseStarted, type Started } from "./started.ts";

@@ -1,4 +1,4 @@
-import { parseJson } from "@quorate/core/internal";
+import { fieldsOf, tryParseJson } from "@quorate/core/internal";
 
 /** The properties of a member that planning uses. */
 export interface Member {
@@ -113,7 +113,7 @@ export function encodePlan({ count, shards, probes = new Map(), reservations = n
  * @internal
  */
 export function decodePlan(data: Uint8Array | null): Plan | undefined {
-  const { count, shards, probes, reservations } = tryParseJson(data);
+  const { count, shards, probes, reservations } = fieldsOf(tryParseJson(data));
   if (!isCount(count) || typeof shards !== "object" || shards === null) return undefined;
   const entries = Object.entries(shards as Record<string, unknown>);
   const isPlan = entries.every(
@@ -174,7 +174,7 @@ export function encodeMember({ id, host, count, weight, rebalanceDelayMs, isStab
  * @internal
  */
 export function decodeMember(data: Uint8Array | null): MemberInfo | undefined {
-  const { id, host, count, weight, rebalanceDelayMs, stable, leaving } = tryParseJson(data);
+  const { id, host, count, weight, rebalanceDelayMs, stable, leaving } = fieldsOf(tryParseJson(data));
   if (typeof id !== "string" || !isCount(count) || !isWeight(weight)) return undefined;
   return {
     id,
@@ -200,12 +200,4 @@ function isCount(count: unknown): count is number {
 
 function isWeight(weight: unknown): weight is number {
   return Number.isInteger(weight) && (weight as number) >= 1 && (weight as number) <= maxWeight;
-}
-
-function tryParseJson(data: Uint8Array | null): Readonly<Record<string, unknown>> {
-  try {
-    return (parseJson(Buffer.from(data ?? []).toString("utf8")) as Record<string, unknown> | null) ?? {};
-  } catch {
-    return {};
-  }
 }

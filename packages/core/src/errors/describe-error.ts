@@ -130,7 +130,7 @@ function join(parts: readonly Part[], separator: string, maxLength: number): str
   return truncate(rendered.map(({ text }) => text).join(separator), maxLength);
 }
 
-function truncate(text: string, maxLength: number): string {
+export function truncate(text: string, maxLength: number): string {
   if (text.length <= maxLength) return text;
   return maxLength < 1 ? "" : `${text.slice(0, maxLength - 1).replace(/[\ud800-\udbff]$/, "")}…`;
 }

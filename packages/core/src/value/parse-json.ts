@@ -55,3 +55,17 @@ function endOfString(text: string, start: number): number {
   }
   return text.length;
 }
+
+/** Like `parseJson()`, but returns undefined if the data is invalid. */
+export function tryParseJson(data: Uint8Array | string | null): unknown {
+  try {
+    return parseJson(typeof data === "string" ? data : Buffer.from(data ?? []).toString());
+  } catch {
+    return undefined;
+  }
+}
+
+/** The fields of a parsed value. Empty unless it is an object. */
+export function fieldsOf(value: unknown): Readonly<Record<string, unknown>> {
+  return typeof value === "object" && value !== null ? (value as Record<string, unknown>) : {};
+}

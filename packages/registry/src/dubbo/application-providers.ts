@@ -1,9 +1,9 @@
 import type { CachedNode } from "@quorate/core";
-import { parseJson, utf8 } from "@quorate/core/internal";
+import { fieldsOf, parseJson, utf8 } from "@quorate/core/internal";
 import { withData } from "../discovery/derived-cache.ts";
 import { isPort } from "../entry/port.ts";
 import type { ServiceInstance } from "../entry/service-instance.ts";
-import { type DubboApplicationPayload, fieldsOf, parametersOf } from "./application.ts";
+import { type DubboApplicationPayload, parametersOf } from "./application.ts";
 import {
   type DubboPayload,
   isSelected,

@@ -1,3 +1,4 @@
+import { fieldsOf } from "@quorate/core/internal";
 import { decodeInstance } from "../entry/entry.ts";
 import { isDubboPayload } from "../entry/java-payload.ts";
 import { isPort } from "../entry/port.ts";
@@ -78,11 +79,6 @@ function endpointsOf(path: string, text: string): DubboEndpoint[] {
     if (typeof protocol !== "string" || !isPort(port)) throw invalid();
     return { protocol, port };
   });
-}
-
-/** Returns no fields unless the value is an object. */
-export function fieldsOf(value: unknown): Readonly<Record<string, unknown>> {
-  return typeof value === "object" && value !== null ? (value as Record<string, unknown>) : {};
 }
 
 /** The primitive fields, as strings. */

@@ -4,7 +4,7 @@
  */
 
 import type { Client } from "@quorate/core";
-import { invalidArgument, joinPath } from "@quorate/core/internal";
+import { invalidArgument, joinPath, truncate } from "@quorate/core/internal";
 import { type CallOptions, type ErrorContext, ignoreNoNode } from "@quorate/core/recipe";
 import { type ItemName, recordToken } from "./item-name.ts";
 import type { Layout } from "./layout.ts";
@@ -24,12 +24,7 @@ export function checkReason(reason: unknown, context: ErrorContext): void {
 
 /** JSON, because UTF-8 alone would change an unpaired surrogate. */
 export function encodeDetails({ reason, key }: Details): Uint8Array {
-  return Buffer.from(JSON.stringify({ reason: reason && truncate(reason), key }));
-}
-
-function truncate(reason: string): string {
-  if (reason.length <= maxReasonLength) return reason;
-  return `${reason.slice(0, maxReasonLength - 1).replace(/[\ud800-\udbff]$/, "")}…`;
+  return Buffer.from(JSON.stringify({ reason: reason && truncate(reason, maxReasonLength), key }));
 }
 
 /** Ignores invalid data, so that a damaged record does not hide its item. */

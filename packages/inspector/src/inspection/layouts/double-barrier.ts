@@ -1,7 +1,7 @@
 import type { CachedNode } from "@quorate/core";
-import { joinPath, nodeName, parentPath } from "@quorate/core/internal";
+import { fieldsOf, joinPath, nodeName, parentPath } from "@quorate/core/internal";
 import type { DoubleBarrierItem, Participant } from "../../view.ts";
-import { type Fields, fieldsIn, fieldsOf, isCount } from "./json-fields.ts";
+import { type Fields, fieldsIn, isCount } from "./json-fields.ts";
 import type { Layout, ZnodeTree } from "./layout.ts";
 import { listParticipants, omittedCount, participantOf, truncate } from "./participant.ts";
 

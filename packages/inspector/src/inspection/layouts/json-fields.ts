@@ -1,12 +1,8 @@
 import type { CachedNode } from "@quorate/core";
+import { fieldsOf } from "@quorate/core/internal";
 import { memoize } from "./memoize.ts";
 
 export type Fields = Readonly<Record<string, unknown>>;
-
-/** The fields of a value. Empty unless it is an object. */
-export function fieldsOf(value: unknown): Fields {
-  return typeof value === "object" && value !== null ? (value as Fields) : {};
-}
 
 const parsed = memoize(({ data }): Fields => {
   try {

@@ -1,6 +1,6 @@
 import { posix } from "node:path";
-import { joinPath, parentPath, wallClockMs } from "@quorate/core/internal";
-import { fieldsIn, fieldsOf, isCount } from "./json-fields.ts";
+import { fieldsOf, joinPath, parentPath, wallClockMs } from "@quorate/core/internal";
+import { fieldsIn, isCount } from "./json-fields.ts";
 import type { ZnodeTree } from "./layout.ts";
 import type { LockState } from "./lock-state.ts";
 
