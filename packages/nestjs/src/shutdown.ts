@@ -1,15 +1,6 @@
 import type { HttpAdapterHost } from "@nestjs/core";
 import type { Client, HttpServer } from "@quorate/core";
-import {
-  ClosingServer,
-  defaultShutdownTimeoutMs,
-  holdsOf,
-  listNames,
-  pause,
-  realTimers,
-  timers,
-  untilAborted,
-} from "@quorate/core/internal";
+import { ClosingServer, holdsOf, listNames, pause, realTimers, timers, untilAborted } from "@quorate/core/internal";
 import type { LockRunner } from "./lock-runner.ts";
 import { RunningCalls } from "./running-calls.ts";
 
@@ -63,8 +54,7 @@ export class Shutdown {
 
   async drain(): Promise<void> {
     const timeoutMs = this.#budget.remainingMs;
-    // Even without a timeout, the shutdown must not wait for a lock that is held for the life of the process.
-    holdsOf(this.#client).maxAgeMs = Number.isFinite(timeoutMs) ? timeoutMs : defaultShutdownTimeoutMs;
+    holdsOf(this.#client).limitAge(timeoutMs);
     const server: HttpServer | undefined = this.#http.httpAdapter?.getHttpServer();
     // Nest closes the server itself, so this only waits.
     const close = (): Promise<void> => untilAborted(this.#serverClosed.signal);
