@@ -7,8 +7,16 @@
  * etcd-server and postgresql. `QUORATE_CONNECT` selects a running ensemble, whose servers are assigned to the clients
  * round-robin. "fsync" and "failover" always start their own servers.
  *
- * The scenarios named "HTTP" compare a mutex in an HTTP handler with a bare socket. They count the servers' commits, so
- * no other client may write to the ensemble.
+ * Each library warms up with each scenario. Quorate and Curator first take 30,000 locks, and rounds repeat until the JVM
+ * compiles for at most 5% of the median round. The report checks three targets at 2 ms: 1.2 times Curator's rate for a
+ * mutex with one client and with ten, and 4 times for the semaphore.
+ *
+ * The scenarios named "HTTP" compare a mutex in an HTTP handler with a bare socket, which knows the existing directories
+ * and sends the writes of all waiting handlers in one transaction. Another process sends the requests, one at a time on
+ * each connection: 500 in a round on 1 connection, or 5,000 on 64. Each round has a new client, whose first 256 new
+ * directories each need their own commit. Its time includes `close()`, which deletes the unused directories. Commits are
+ * counted from the servers' zxids, so no other client may write to the ensemble. They include failed writes and those
+ * deletions, and one more for each directory that remains.
  *
  * By default, only the short comparisons and "round trips" run. `--all` runs everything. `--only` selects from
  * everything, by a whole name or a part of one. `--warm-up` multiplies the length of the warm-up: raise it if a table
