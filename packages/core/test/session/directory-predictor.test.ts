@@ -1,7 +1,7 @@
-import { openAcl } from "@quorate/protocol";
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
 import { ContainerSweeper } from "../../src/session/container-sweeper.ts";
 import { DirectoryPredictor } from "../../src/session/directory-predictor.ts";
+import { openAcl } from "../../src/znode/acl.ts";
 
 const request = vi.fn(() => new Promise<never>(() => {}));
 let predictor: DirectoryPredictor;
