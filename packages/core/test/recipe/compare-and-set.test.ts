@@ -1,0 +1,192 @@
+import { ErrorCode, type Stat } from "@quorate/protocol";
+import { describe, expect, it, vi } from "vitest";
+import { unknownStat } from "../../src/cache/cached-node.ts";
+import type { Client } from "../../src/client/client.ts";
+import { AbortedError, ConnectionLossError } from "../../src/errors/client-errors.ts";
+import { errorFromServer } from "../../src/errors/server-errors.ts";
+import { beforeLateWrite, type InternalCallOptions, storedVersion } from "../../src/operations/request-executor.ts";
+import type { Znode } from "../../src/operations/znode-types.ts";
+import { type CompareAndSetOptions, compareAndSet, readNewest } from "../../src/recipe/compare-and-set.ts";
+import { isFresh, markFresh } from "../../src/recipe/write-base.ts";
+import { openAcl } from "../../src/znode/acl.ts";
+
+const znode = (text: string, version: number, czxid = 1n): Znode => ({
+  data: Buffer.from(text),
+  stat: { ...unknownStat, czxid, version, mzxid: czxid + BigInt(version) },
+});
+
+const data = Buffer.from("ours");
+const [base, ours, theirs] = [znode("old", 3), znode("ours", 4), znode("theirs", 4)];
+const written = { kind: "written", stat: ours.stat };
+const overtaken = { kind: "overtaken" };
+const lost = new ConnectionLossError("lost", { outcome: "unknown" });
+const unsent = new ConnectionLossError("unsent", { outcome: "not-applied" });
+const withdrawn = new AbortedError("withdrawn", { outcome: "not-applied" });
+const conflict = errorFromServer(ErrorCode.BAD_VERSION, {});
+const noAuth = errorFromServer(ErrorCode.NO_AUTH, {});
+const noNode = errorFromServer(ErrorCode.NO_NODE, {});
+
+type Step = readonly [request: "exists" | "set" | "create" | "get", response: Znode | Error];
+
+/** A client that expects these requests in order. A quorum sync must precede each `get`, and a plain one each `exists`. */
+function scripted(...steps: readonly Step[]) {
+  const left = [...steps];
+  let lastSync: string | undefined;
+  const respond = async (request: Step[0]): Promise<Znode> => {
+    const [expected, response] = left.shift() ?? [];
+    expect([request, lastSync]).toEqual([expected, { get: "quorum", exists: "plain" }[request as string]]);
+    lastSync = undefined;
+    if (response instanceof Error) throw response;
+    return { ...response, stat: { ...response?.stat } } as Znode;
+  };
+  const fake = {
+    driverName: "scripted",
+    session: {},
+    sync: async (_: string, options?: { quorum?: boolean }) => void (lastSync = options?.quorum ? "quorum" : "plain"),
+    exists: async () => (await respond("exists")).stat,
+    get: () => respond("get"),
+    set: vi.fn(async (_path: string, _data: Uint8Array, _options: InternalCallOptions) => (await respond("set")).stat),
+    create: vi.fn((..._args: unknown[]) => respond("create")),
+  };
+  const client = fake as unknown as Client;
+  /** Resolves with the result or the error, after all steps. */
+  const write = async (from: Znode | undefined, options?: CompareAndSetOptions & InternalCallOptions) => {
+    const result = await compareAndSet(client, "/a", from, data, options).catch((error: unknown) => error);
+    expect(left).toEqual([]);
+    return result;
+  };
+  return { fake, client, write };
+}
+
+const checked: Step = ["exists", base];
+const lostWrite: readonly Step[] = [checked, ["set", lost]];
+
+describe("one attempt of compareAndSet()", () => {
+  it("checks an old base, and writes with its version", async () => {
+    const { fake, write } = scripted(checked, ["set", ours]);
+    const { signal } = new AbortController();
+    expect(await write(base, { signal, timeoutMs: 5 })).toEqual(written);
+    expect(fake.set.mock.calls).toMatchObject([["/a", data, { signal, timeoutMs: 5, [storedVersion]: 3 }]]);
+  });
+
+  it("skips the check for a fresh base, and for an unconditional write", async () => {
+    const fresh = znode("old", 3);
+    markFresh(fresh.stat);
+    expect(await scripted(["set", ours]).write(fresh)).toEqual(written);
+    expect(await scripted(["set", ours]).write(base, { isUnconditional: true })).toEqual(written);
+  });
+
+  it("returns a fresh stat, as readNewest() does", async () => {
+    const { client } = scripted(["get", base], ["set", ours]);
+    const result = await compareAndSet(client, "/a", await readNewest(client, "/a", {}), data);
+    expect(isFresh({ data, stat: (result as { stat: Stat }).stat })).toBe(true);
+  });
+
+  it("creates a missing znode with the given ACL and container parents", async () => {
+    const { fake, write } = scripted(["create", ours]);
+    expect(await write(undefined, { acl: openAcl })).toEqual(written);
+    expect(fake.create.mock.calls).toMatchObject([["/a", data, { acl: openAcl, parents: "container" }]]);
+  });
+
+  it.for<[string, Step[], unknown]>([
+    ["a recreated znode", [["exists", znode("old", 3, 9n)]], overtaken],
+    ["a version conflict", [checked, ["set", conflict]], overtaken],
+    ["a deleted znode", [checked, ["set", noNode]], overtaken],
+    ["a denied write", [checked, ["set", noAuth]], noAuth],
+    ["a lost check", [["exists", lost]], expect.objectContaining({ outcome: "not-applied" })],
+    ["a replacement in flight", [checked, ["set", znode("ours", 4, 9n)]], expect.objectContaining({ op: "set" })],
+  ])("reports %s", async ([, steps, expected]) => {
+    expect(await scripted(...steps).write(base)).toEqual(expected);
+  });
+
+  it("rejects if version -1 has matched a later write", async () => {
+    const last = znode("old", -1);
+    const after = (version: number) => scripted(["exists", last], ["set", znode("ours", version)]).write(last);
+    expect([await after(0), await after(1)]).toMatchObject([{ kind: "written" }, { code: "ZNODE_REPLACED" }]);
+  });
+
+  it("checks the base again before a delayed write", async () => {
+    const { fake, write } = scripted(checked, ["exists", theirs]);
+    fake.set.mockImplementation(async (_path, _data, options) => {
+      await options[beforeLateWrite]?.();
+      return ours.stat;
+    });
+    expect(await write(base)).toEqual(overtaken);
+  });
+});
+
+describe("after a lost response, compareAndSet()", () => {
+  it.for<[string, Step[], unknown]>([
+    ["retries if the znode is unchanged", [["get", base], checked, ["set", ours]], written],
+    ["reports a conflict if other bytes follow the base", [["get", theirs]], overtaken],
+    ["rejects if the same bytes follow the base", [["get", ours]], lost],
+    ["rejects after two later writes", [["get", znode("theirs", 5)]], lost],
+    ["rejects if the znode was recreated", [["get", znode("theirs", 4, 9n)]], lost],
+    ["rejects if the znode is gone", [["get", noNode]], lost],
+    ["rejects with the first error if the read fails", [["get", unsent]], lost],
+    ["rejects with the first error if the retry is denied", [["get", base], checked, ["set", noAuth]], lost],
+    ["checks again after a retry's conflict", [["get", base], checked, ["set", conflict], ["get", ours]], lost],
+    ["checks again after an unsent retry", [["get", base], checked, ["set", unsent], ["get", theirs]], overtaken],
+    ["checks again after another lost response", [["get", base], ...lostWrite, ["get", theirs]], overtaken],
+    [
+      "does not retry on a restored znode",
+      [
+        ["get", base],
+        ["exists", theirs],
+        ["get", base],
+      ],
+      lost,
+    ],
+  ])("%s", async ([, steps, expected]) => {
+    expect(await scripted(...lostWrite, ...steps).write(base)).toEqual(expected);
+  });
+
+  it.for<[Znode, unknown]>([
+    [ours, written],
+    [theirs, overtaken],
+  ])("accepts only the same bytes with isIdempotent", async ([found, expected]) => {
+    expect(await scripted(...lostWrite, ["get", found]).write(base, { isIdempotent: true })).toEqual(expected);
+  });
+
+  it.for<[number, unknown]>([
+    [0, overtaken],
+    [1, lost],
+  ])("infers the outcome of a create from another client's version %i", async ([version, expected]) => {
+    expect(await scripted(["create", lost], ["get", znode("theirs", version)]).write(undefined)).toEqual(expected);
+  });
+
+  it("keeps checking with isAwaited, but only after a transient error", async () => {
+    const isAwaited = vi.fn(() => true);
+    expect(await scripted(...lostWrite, ["get", unsent], ["get", theirs]).write(base, { isAwaited })).toEqual(
+      overtaken,
+    );
+    expect(isAwaited.mock.calls).toEqual([[lost]]);
+    expect(await scripted(...lostWrite, ["get", noAuth]).write(base, { isAwaited })).toBe(lost);
+  });
+
+  it("asks a transaction for the outcome, and reads the znode only if that is unknown", async () => {
+    const commit = () => Promise.reject(lost);
+    const withFate = (kind: "overtaken" | "unknown") => ({ transaction: { commit, fate: async () => ({ kind }) } });
+    expect(await scripted(checked).write(base, withFate("overtaken"))).toEqual(overtaken);
+    expect(await scripted(checked, ["get", ours]).write(base, withFate("unknown"))).toBe(lost);
+  });
+
+  describe.for<[string, number, Step[]]>([
+    ["before", 2, []],
+    ["during", 3, [checked]],
+  ])("if the caller withdraws the write %s the retry", ([, failingCall, steps]) => {
+    it.for([
+      ["its error in the same session", false, withdrawn],
+      ["the first error in another session", true, lost],
+    ] as const)("rejects with %s", async ([, isNewSession, expected]) => {
+      const { fake, write } = scripted(...lostWrite, ["get", base], ...steps);
+      let calls = 0;
+      const recheck = async (): Promise<void> => {
+        if (++calls < failingCall) return;
+        if (isNewSession) fake.session = {};
+        throw withdrawn;
+      };
+      expect(await write(base, { [beforeLateWrite]: recheck })).toBe(expected);
+    });
+  });
+});
