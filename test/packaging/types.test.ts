@@ -53,8 +53,8 @@ const schemas = `
   const parsed = new ServiceRegistry(client, { schema: parsing });
 `;
 
-test("Getting started names the oldest tested TypeScript", async () => {
-  expect(await readFile("docs/getting-started.md", "utf8")).toContain(
+test("the manual names the oldest tested TypeScript", async () => {
+  expect(await readFile("docs/reference/runtimes.md", "utf8")).toContain(
     `TypeScript ${oldest.replace(/\.\d+$/, "")} or later`,
   );
 });
