@@ -78,6 +78,7 @@ describe("terms()", () => {
     expect(next.state).toBe("pending");
     await driver.session.serve();
     expect(next.state).toBe("done");
+    expect(await next.promise).toMatchObject({ done: false, value: { isHeld: true } });
   });
 
   it("keeps waiting if the predecessor is deleted while an earlier candidate remains", async () => {
