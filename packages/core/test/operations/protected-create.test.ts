@@ -2,6 +2,7 @@ import { ErrorCode } from "@quorate/protocol";
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import { type Opened, openClient } from "../../../../test/support/fake/open-client.ts";
 import { flushMicrotasks, rejection, trackSettled } from "../../../../test/support/fake/turns.ts";
+import { ConnectionLossError } from "../../src/errors/client-errors.ts";
 import type { Created } from "../../src/operations/znode-types.ts";
 
 const name = "_c_uuid1-n-";
@@ -145,9 +146,14 @@ describe("a protected create", () => {
     await opened.client.close();
     opened = await openClient({ operationTimeoutMs: 300 });
     const creating = rejection(opened.client.create("/l/n-", null, options));
+    // The client copies an error to name the caller's method. The copy has the same cause.
+    const cause = new Error("reset during the create");
+    const original = new ConnectionLossError("create2: lost", { op: "create2", outcome: "unknown", cause });
+    opened.driver.session.open.shift()?.reject(original);
     await opened.driver.session.disconnect();
     await vi.advanceTimersByTimeAsync(500);
     expect(await creating).toMatchObject({ code: "CONNECTION_LOSS", outcome: "unknown", op: "create" });
+    expect((await creating).cause).toBe(cause);
   });
 
   it("on a client rejects as not applied if it was never sent", async () => {
