@@ -18,7 +18,8 @@ import {
   WorkerId,
 } from "@quorate/sync";
 import { EmbeddedServer, FaultProxy, LocalCluster, TestZooKeeper, ZooKeeperEnsemble } from "@quorate/testing";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
+import { captureWarnings } from "../support/process-warnings.ts";
 
 let server: EmbeddedServer;
 let client: Client;
@@ -26,6 +27,10 @@ let client: Client;
 beforeAll(async () => {
   server = await EmbeddedServer.start();
   client = await connect(server.connectString);
+});
+
+beforeEach(() => {
+  captureWarnings(/QUORATE_STRIPED_LOCK/);
 });
 
 afterAll(async () => {

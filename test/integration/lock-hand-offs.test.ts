@@ -1,11 +1,12 @@
 import type { Client, Lease } from "@quorate/core";
 import { MultiLock, Mutex, StripedLock } from "@quorate/lock";
-import { describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, test } from "vitest";
 import { text } from "../support/bytes.ts";
 import { eventually } from "../support/eventually.ts";
 import { failureOf } from "../support/failures.ts";
 import { useLockFixture } from "../support/lock-fixture.ts";
 import { childrenAt, contendersAt, queued, waitForContenders } from "../support/lock-queue.ts";
+import { captureWarnings } from "../support/process-warnings.ts";
 
 let one: Client;
 let two: Client;
@@ -15,6 +16,10 @@ let path: string;
 useLockFixture((scene) => {
   ({ one, two, observer } = scene);
   path = `${scene.root}/lock`;
+});
+
+beforeEach(() => {
+  captureWarnings(/QUORATE_STRIPED_LOCK/);
 });
 
 const contenderNames = (): Promise<readonly string[]> => contendersAt(observer, path);

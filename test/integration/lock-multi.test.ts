@@ -1,11 +1,12 @@
 /* oxlint-disable typescript/no-deprecated -- tests StripedLock, which is still supported */
 import { type Client, connect, digestAcl } from "@quorate/core";
 import { MultiLock, Mutex, StripedLock } from "@quorate/lock";
-import { describe, expect, inject, test } from "vitest";
+import { beforeEach, describe, expect, inject, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
 import { failureOf } from "../support/failures.ts";
 import { useLockFixture } from "../support/lock-fixture.ts";
 import { childrenAt, contendersAt, queued, waitForContenders } from "../support/lock-queue.ts";
+import { captureWarnings } from "../support/process-warnings.ts";
 
 const { connectString } = inject("zookeeper");
 
@@ -16,6 +17,10 @@ let root: string;
 
 useLockFixture((scene) => {
   ({ one, two, observer, root } = scene);
+});
+
+beforeEach(() => {
+  captureWarnings(/QUORATE_STRIPED_LOCK/);
 });
 
 const paths = (...names: readonly string[]): string[] => names.map((name) => `${root}/${name}`);

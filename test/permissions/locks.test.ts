@@ -3,9 +3,14 @@ import { LeaderLatch } from "@quorate/leader";
 import { MultiLock, Mutex, ReadWriteLock, Semaphore, StripedLock } from "@quorate/lock";
 import { beforeEach, describe, expect, test, vi } from "vitest";
 import { eventually } from "../support/eventually.ts";
+import { captureWarnings } from "../support/process-warnings.ts";
 import { identities } from "./support/identities.ts";
 
 const scene = identities();
+
+beforeEach(() => {
+  captureWarnings(/QUORATE_STRIPED_LOCK/);
+});
 
 interface Recipe {
   /** Directories below the test's path that all identities need access to. */

@@ -1,8 +1,9 @@
 import type { Client } from "@quorate/core";
 import { zookeeperTest } from "@quorate/testing/vitest";
-import { beforeEach, describe, expect, onTestFinished } from "vitest";
+import { beforeEach, describe, expect } from "vitest";
 import { eventually } from "../../../test/support/eventually.ts";
 import { failureOf } from "../../../test/support/failures.ts";
+import { captureWarnings } from "../../../test/support/process-warnings.ts";
 import { AtomicCounter, CounterDataError, type CounterLayout, CounterOverflowError } from "../src/index.ts";
 
 /** A leaked watch fails the test. */
@@ -178,10 +179,7 @@ describe("AtomicCounter under contention", () => {
   });
 
   test("the deprecated promoteAfter and lockPath warn once and have no effect", async ({ zookeeper }) => {
-    const warnings: unknown[] = [];
-    const onWarning = (warning: Error & { readonly code?: string }): unknown => warnings.push(warning.code);
-    process.on("warning", onWarning);
-    onTestFinished(() => void process.off("warning", onWarning));
+    const warnings = captureWarnings(/./);
     await using client = await zookeeper.connect();
     await using other = await zookeeper.connect();
     const options = { promoteAfter: 1, lockPath: `${path}-turns` };

@@ -4,6 +4,7 @@ import { networkInterfaces } from "node:os";
 import { createServer as createTlsServer } from "node:tls";
 import { afterEach, describe, expect, it } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
+import { captureWarnings } from "../../../../test/support/process-warnings.ts";
 import type { TlsOptions } from "../../src/driver/tls-options.ts";
 import { netTransport } from "../../src/transport/net-transport.ts";
 import type { ByteStream, StreamEvents } from "../../src/transport/transport.ts";
@@ -188,6 +189,8 @@ describe("netTransport over TLS", () => {
 
   it("ignores NODE_TLS_REJECT_UNAUTHORIZED but honours the TLS options", async () => {
     const port = await listening(secureServer());
+    // Node.js warns about the variable even if the options override it.
+    captureWarnings(/NODE_TLS_REJECT_UNAUTHORIZED/);
     const before = process.env["NODE_TLS_REJECT_UNAUTHORIZED"];
     process.env["NODE_TLS_REJECT_UNAUTHORIZED"] = "0";
     cleanups.push(() => {

@@ -42,7 +42,7 @@ test.each([
   ["the edit was written", "printf 2 >", 0],
   ["nothing was changed", "true", 0],
   ["the editor failed", "false", 8],
-  ["the editor is missing", "no-such-editor", 8],
+  ["the editor is missing", "no-such-editor 2>/dev/null", 8],
   ["the editor removed the file", "rm", 8],
 ])("config edit deletes its temporary file when %s", async (_when, editor, status) => {
   skipWithout("POSIX commands");

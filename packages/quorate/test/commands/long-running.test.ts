@@ -138,7 +138,8 @@ test("register forwards SIGTERM during an outage before its session ends", async
   skipWithout("POSIX commands");
   const proxy = await startProxy();
   const marker = join(directory, "running");
-  const script = `trap 'rm "$0"; exit' TERM; touch "$0"; while :; do sleep 0.05; done`;
+  // The signal also ends `sleep`, which the shell would report as "Terminated".
+  const script = `exec 2>/dev/null; trap 'rm "$0"; exit' TERM; touch "$0"; while :; do sleep 0.05; done`;
   start(`${register} --session-timeout 40s --`, proxy, ["sh", "-c", script, marker]);
   await eventually(() => existsSync(marker));
   proxy.mode = "refuse";

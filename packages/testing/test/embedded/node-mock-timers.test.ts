@@ -3,10 +3,12 @@ import { connect } from "@quorate/core";
 import { Mutex } from "@quorate/lock";
 import { EmbeddedServer } from "@quorate/testing";
 import { expect, onTestFinished, test } from "vitest";
+import { captureWarnings } from "../../../../test/support/process-warnings.ts";
 
 test.for(["before", "after"])(
   "a client runs in real time if node:test's timers are mocked %s connect()",
   async (when) => {
+    captureWarnings(/MockTimers API is an experimental feature/);
     onTestFinished(() => mock.timers.reset());
     await using server = await EmbeddedServer.start();
     if (when === "before") mock.timers.enable();
