@@ -63,6 +63,12 @@ describe("WorkerId", () => {
     expect(next.id).toBe(0);
   });
 
+  test("a copy of a worker id has its id and its fencing token", async ({ zookeeper }) => {
+    await using client = await zookeeper.connect();
+    await using worker = await WorkerId.acquire(client, path);
+    expect(structuredClone(worker)).toEqual({ id: worker.id, fencingToken: worker.fencingToken });
+  });
+
   test("acquire() keeps waiting after another client has deleted its znode", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const holder = await WorkerId.acquire(client, path, { count: 1 });

@@ -1,11 +1,10 @@
-import type { Client, SuspendedPolicy } from "@quorate/core";
+import type { Client, Lease, LeaseTransaction, SuspendedPolicy } from "@quorate/core";
 import {
   checkClient,
   checkInteger,
   checkOptions,
   cleanupTimeoutMs,
   defineCallOptions,
-  LeaseView,
   type OptionNames,
   suspendedPolicy,
   validatePath,
@@ -34,7 +33,6 @@ const workerIdOptions: OptionNames<WorkerIdOptions> = defineCallOptions({
  * A lease on a small number that no other process holds, such as the worker id of a snowflake generator. Ids are handed
  * out in rotation, so that a freed id is rarely the next one. That is not a guarantee: the rotation may be about to
  * reach that id, it may be the only free one, and callers that start at the same moment choose at random.
- * `fencingToken` strictly increases from one holder of an id to the next.
  *
  * @example
  * ```ts
@@ -43,13 +41,17 @@ const workerIdOptions: OptionNames<WorkerIdOptions> = defineCallOptions({
  * console.log(worker.id);
  * ```
  */
-export class WorkerId extends LeaseView {
+export class WorkerId implements Lease {
   /** An integer from 0 to `count - 1`. */
   readonly id: number;
+  /** Strictly increases from one holder of this id to the next. */
+  readonly fencingToken: bigint;
+  readonly #lease: Lease;
 
   private constructor({ id, lease }: ClaimedId) {
-    super(lease);
     this.id = id;
+    this.fencingToken = lease.fencingToken;
+    this.#lease = lease;
   }
 
   /**
@@ -80,5 +82,30 @@ export class WorkerId extends LeaseView {
       cleanupTimeoutMs(client),
     );
     return new WorkerId(claimed);
+  }
+
+  get signal(): AbortSignal {
+    return this.#lease.signal;
+  }
+
+  get validUntil(): number {
+    return this.#lease.validUntil;
+  }
+
+  assertHeld(): void {
+    this.#lease.assertHeld();
+  }
+
+  transaction(): LeaseTransaction {
+    return this.#lease.transaction();
+  }
+
+  release(): Promise<void> {
+    return this.#lease.release();
+  }
+
+  /** Like `release()`, but logs a failure instead of throwing it. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#lease[Symbol.asyncDispose]();
   }
 }
