@@ -83,10 +83,12 @@ export async function compareAndSet(
   options: CompareAndSetOptions = {},
 ): Promise<WriteResult> {
   checkClient(client, { op: "compareAndSet", path });
-  const { signal, timeoutMs } = options;
+  // The caller may reuse its options object for the next call.
+  const { signal, timeoutMs, acl, parents, isIdempotent, isUnconditional, transaction, isAwaited } = options;
+  const own = { acl, parents, isIdempotent, isUnconditional, transaction, isAwaited };
   const recheck = (options as InternalCallOptions)[beforeLateWrite];
   const session = recheck && client.session;
-  const write: Write = { client, path, base, data, options, callOptions: { signal, timeoutMs }, recheck, session };
+  const write: Write = { client, path, base, data, options: own, callOptions: { signal, timeoutMs }, recheck, session };
   try {
     return await attempt(write);
   } catch (error) {
@@ -108,7 +110,7 @@ interface Write {
   readonly recheck: (() => Promise<void>) | undefined;
   /** The session in which a call with a `recheck` began. */
   readonly session: Session | undefined;
-  /** Whether the last check has found that the znode is no longer the base. */
+  /** Whether the last check has found that the znode is no longer the base. Set by `checkBeforeWrite()`. */
   isOutdated?: boolean;
 }
 
@@ -152,6 +154,7 @@ async function recover(write: Write, lost: unknown): Promise<WriteResult> {
   };
   for (;;) {
     const outcome = await determineOutcome(write).catch(backOffOrThrowLost);
+    // The check has failed, and the backoff is over.
     if (outcome === undefined) continue;
     if (outcome.kind === "unknown") throw lost;
     if (outcome.kind !== "not-applied") return outcome;

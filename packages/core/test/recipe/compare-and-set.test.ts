@@ -99,6 +99,13 @@ describe("one attempt of compareAndSet()", () => {
     expect(await scripted(...steps).write(base)).toEqual(expected);
   });
 
+  it("ignores a change of its options object after the call", async () => {
+    const options: { transaction?: CompareAndSetOptions["transaction"] } = {};
+    const writing = scripted(checked, ["set", ours]).write(base, options);
+    options.transaction = { commit: () => Promise.reject(noAuth), fate: () => Promise.reject(noAuth) };
+    expect(await writing).toEqual(written);
+  });
+
   it("rejects if version -1 has matched a later write", async () => {
     const last = znode("old", -1);
     const after = (version: number) => scripted(["exists", last], ["set", znode("ours", version)]).write(last);
