@@ -1,6 +1,15 @@
 import type { HttpAdapterHost } from "@nestjs/core";
 import type { Client, HttpServer } from "@quorate/core";
-import { ClosingServer, holdsOf, listNames, pause, realTimers, timers, untilAborted } from "@quorate/core/internal";
+import {
+  ClosingServer,
+  holdsOf,
+  listNames,
+  maxHoldAgeMs,
+  pause,
+  realTimers,
+  timers,
+  untilAborted,
+} from "@quorate/core/internal";
 import type { LockRunner } from "./lock-runner.ts";
 import { RunningCalls } from "./running-calls.ts";
 
@@ -54,7 +63,7 @@ export class Shutdown {
 
   async drain(): Promise<void> {
     const timeoutMs = this.#budget.remainingMs;
-    holdsOf(this.#client).limitAge(timeoutMs);
+    holdsOf(this.#client).maxAgeMs = maxHoldAgeMs(timeoutMs);
     const server: HttpServer | undefined = this.#http.httpAdapter?.getHttpServer();
     // Nest closes the server itself, so this only waits.
     const close = (): Promise<void> => untilAborted(this.#serverClosed.signal);

@@ -15,7 +15,7 @@ interface Hold {
   readonly acquiredAt: number;
 }
 
-const holdsByClient = sharedState("holds-2", () => new WeakMap<object, Holds>());
+const holdsByClient = sharedState("holds", () => new WeakMap<object, Holds>());
 const holdsByLease = sharedState("holds-by-lease", () => new WeakMap<object, Map<object, Hold>>());
 
 const pollMs = 10;
@@ -38,7 +38,7 @@ export function forgetHold(lease: object): void {
 /** The locks and taken items that `client.shutdown()` waits for. It polls them, so any kind of lease can take part. */
 export class Holds {
   /** An older hold is not awaited, because it is probably kept for the life of the process. */
-  #maxAgeMs = Number.POSITIVE_INFINITY;
+  maxAgeMs: number = Number.POSITIVE_INFINITY;
   readonly #closed: Promise<unknown>;
   readonly #holds = new Map<object, Hold>();
   #sweepSize = minSweepSize;
@@ -46,11 +46,6 @@ export class Holds {
 
   constructor(closed: Promise<unknown>) {
     this.#closed = closed;
-  }
-
-  /** Sets and returns the maximum age. Even a shutdown without a timeout must not wait for a lifelong lock. */
-  limitAge(timeoutMs: number): number {
-    return (this.#maxAgeMs = Number.isFinite(timeoutMs) ? timeoutMs : defaultShutdownTimeoutMs);
   }
 
   /** Calls `acquire`. If the session is about to end, it does so after the close, so that the call fails as usual. */
@@ -110,7 +105,7 @@ export class Holds {
   }
 
   #awaitsAny(holds: Iterable<Hold>): boolean {
-    const oldest = timers.performance.now() - this.#maxAgeMs;
+    const oldest = timers.performance.now() - this.maxAgeMs;
     for (const hold of holds) if (hold.acquiredAt > oldest && isHeld(hold)) return true;
     return false;
   }
@@ -123,4 +118,9 @@ export class Holds {
 
 function isHeld({ validity }: Hold): boolean {
   return timers.performance.now() < peek(() => validity.validUntil);
+}
+
+/** The `maxAgeMs` for a shutdown's timeout. Even a shutdown without one must not wait for a lifelong lock. */
+export function maxHoldAgeMs(timeoutMs: number): number {
+  return Number.isFinite(timeoutMs) ? timeoutMs : defaultShutdownTimeoutMs;
 }

@@ -12,7 +12,7 @@ import type { Logger } from "../diagnostics/logger.ts";
 import { noop } from "../runtime/noop.ts";
 import { timers } from "../time/timers.ts";
 import { type DrainOptions, listNames } from "./drain.ts";
-import { defaultShutdownTimeoutMs, holdsOf } from "./holds.ts";
+import { defaultShutdownTimeoutMs, holdsOf, maxHoldAgeMs } from "./holds.ts";
 import { appOf, ClosingServer, type HttpApp, type HttpServer } from "./http-servers.ts";
 
 /** The options of `client.shutdown()`. */
@@ -99,9 +99,9 @@ export class Shutdown {
 
     // A close hook may close the database that a holder still needs.
     const holds = holdsOf(client);
-    const maxAgeMs = holds.limitAge(timeoutMs);
+    holds.maxAgeMs = maxHoldAgeMs(timeoutMs);
     // But a hold may also end only with its connection, so the hooks keep half of the time.
-    const keptMs = Math.floor(Math.min(msLeftFor("drain"), maxAgeMs) / 2);
+    const keptMs = Math.floor(Math.min(msLeftFor("drain"), holds.maxAgeMs) / 2);
     if (servers.length > 0) await holds.waitForCurrent(() => msLeftFor("drain") - keptMs);
 
     await ClosingServer.flush(servers, () => msLeftFor("drain") > 0);
