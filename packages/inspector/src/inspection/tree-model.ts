@@ -100,7 +100,8 @@ export class TreeModel {
       await this.#wakeup.wait();
       clearTimeout(timer);
       if (isOver) break;
-      await this.#settled(cache);
+      // The cache then holds all or nothing of each transaction, so the znodes of an ended session disappear together.
+      await resolvesWithin(maxSettleMs, cache.settled());
       const startedAt = performance.now();
       this.#refresh(items, cache.stale ? undefined : diagnosis);
       // Limits very large items, or very many changes, to a fifth of the CPU.
@@ -143,14 +144,6 @@ export class TreeModel {
       this.#sessions.onChange(change);
       this.#wakeup.notify();
     }
-  }
-
-  /**
-   * Waits until the cache holds all or nothing of each transaction, so that the znodes of an ended session disappear
-   * together.
-   */
-  async #settled(cache: TreeCache): Promise<void> {
-    await resolvesWithin(maxSettleMs, cache.settled());
   }
 
   /** @param diagnosis undefined while the cache is stale: every recipe would seem to have stopped */

@@ -1,5 +1,5 @@
 import { type Client, ConnectionLossError, type Session, type Transaction } from "@quorate/core";
-import { joinPath, readOnOneConnection, unlessAborted } from "@quorate/core/internal";
+import { fieldsOf, joinPath, readOnOneConnection, tryParseJson, unlessAborted } from "@quorate/core/internal";
 import { ignoreNoNode, isConflict } from "@quorate/core/recipe";
 
 /** Curator's name for the znode that marks the beginning of a round. */
@@ -150,12 +150,7 @@ function isStringArray(value: unknown): value is readonly string[] {
 }
 
 function objectIn(data: Uint8Array | null): object {
-  try {
-    const value: unknown = JSON.parse(Buffer.from(data ?? []).toString());
-    return typeof value === "object" && value !== null ? value : {};
-  } catch {
-    return {};
-  }
+  return fieldsOf(tryParseJson(data));
 }
 
 /**

@@ -4,7 +4,7 @@
  */
 
 import type { Client } from "@quorate/core";
-import { invalidArgument, joinPath, truncate } from "@quorate/core/internal";
+import { fieldsOf, invalidArgument, joinPath, truncate, tryParseJson } from "@quorate/core/internal";
 import { type CallOptions, type ErrorContext, ignoreNoNode } from "@quorate/core/recipe";
 import { type ItemName, recordToken } from "./item-name.ts";
 import type { Layout } from "./layout.ts";
@@ -29,12 +29,8 @@ export function encodeDetails({ reason, key }: Details): Uint8Array {
 
 /** Ignores invalid data, so that a damaged record does not hide its item. */
 function decodeDetails(data: Uint8Array | null): Details {
-  try {
-    const { reason, key } = JSON.parse(Buffer.from(data ?? []).toString()) as Record<string, unknown>;
-    return { ...(typeof reason === "string" && { reason }), ...(typeof key === "string" && { key }) };
-  } catch {
-    return {};
-  }
+  const { reason, key } = fieldsOf(tryParseJson(data));
+  return { ...(typeof reason === "string" && { reason }), ...(typeof key === "string" && { key }) };
 }
 
 /** Undefined if the dead letter's name shows that it has no record. */

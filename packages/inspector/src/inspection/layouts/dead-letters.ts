@@ -1,5 +1,5 @@
 import type { CachedNode } from "@quorate/core";
-import { hex, joinPath, nodeName, parentPath } from "@quorate/core/internal";
+import { fieldsOf, hex, joinPath, nodeName, parentPath, tryParseJson } from "@quorate/core/internal";
 import { type ItemName, jobIdOf, parseItemName } from "@quorate/sync";
 import type { FailedItem, QueueItem } from "../../view.ts";
 import type { ZnodeTree } from "./layout.ts";
@@ -35,12 +35,8 @@ export function cachedDeadLetterData(path: string, data: Uint8Array): Uint8Array
 
 function reasonIn(record: Uint8Array): string {
   if (record.length > maxRecordBytes) return "";
-  try {
-    const { reason } = JSON.parse(Buffer.from(record).toString()) as { readonly reason?: unknown };
-    return typeof reason === "string" ? reason : "";
-  } catch {
-    return "";
-  }
+  const { reason } = fieldsOf(tryParseJson(record));
+  return typeof reason === "string" ? reason : "";
 }
 
 /** The dead letters of the queue at this path, newest first. */
