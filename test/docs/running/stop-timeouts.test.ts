@@ -183,7 +183,7 @@ test("a close hook waits for a lock for the stated time, and longer if timeoutMs
     return seconds;
   };
   const page = read("concepts/cancellation").replace(/\s+/g, " ");
-  const seconds = figure(page, /hooks wait until (\d+) s/);
+  const seconds = figure(page, /hooks wait at most until (\d+) s/);
   await expectWait(wait, {}, seconds);
   await expectWait(wait, { timeoutMs: 28_000 + 20_000 * figure(page, /add (\d+) s to `timeoutMs`/) }, seconds + 20);
 });
