@@ -1,6 +1,6 @@
 /**
  * The long chaos run: `npm run chaos -- --minutes 30 --seed 7`. Runs two-minute rounds with consecutive seeds until the
- * given time is used, and exits with status 1 after the first round with a violation. See docs/internals/chaos.md.
+ * given time is used, and exits with status 1 after the first round with a violation. See test/chaos/README.md.
  */
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
