@@ -21,7 +21,10 @@ import { DeathConfirmer } from "./death-confirmer.ts";
 import { type Liveness, LivenessTracker } from "./liveness-tracker.ts";
 
 export interface WatchAliveOptions {
-  /** `node` (default) watches the znode at the path. `children` watches each of its children. */
+  /**
+   * `node` (default) watches the znode at the path. `children` watches each of its children. If the option is omitted,
+   * the client warns once of a znode that has or had children when it is read.
+   */
   readonly mode?: "node" | "children" | undefined;
   /**
    * Milliseconds for which a process stays `suspected` after its znode is deleted, so that it can return after a
@@ -59,15 +62,16 @@ export function watchAlive(
   checkClient(client, { op: "watchAlive", path });
   validatePath(path, "watchAlive");
   checkOptions(options, aliveOptions, { op: "watchAlive", path });
-  const { mode = "node", graceMs = 0, signal } = options;
+  const { mode, graceMs = 0, signal } = options;
   const context = { op: "watchAlive", path };
-  if (mode !== "node" && mode !== "children") throw invalidArgument("mode", '"node" or "children"', mode, context);
+  if (mode !== undefined && mode !== "node" && mode !== "children")
+    throw invalidArgument("mode", '"node" or "children"', mode, context);
   checkNumber("graceMs", graceMs, { min: 0, max: Number.POSITIVE_INFINITY }, context);
   return stoppable(signal, (inner) => untilClosed(client, watch(client, path, { mode, graceMs, signal: inner })));
 }
 
 interface ResolvedOptions {
-  readonly mode: "node" | "children";
+  readonly mode: WatchAliveOptions["mode"];
   readonly graceMs: number;
   readonly signal: AbortSignal;
 }
@@ -75,8 +79,10 @@ interface ResolvedOptions {
 async function* watch(
   client: Client,
   path: string,
-  { mode, graceMs, signal }: ResolvedOptions,
+  { mode: givenMode, graceMs, signal }: ResolvedOptions,
 ): AsyncGenerator<Liveness, void, undefined> {
+  const mode = givenMode ?? "node";
+  let mayWarn = givenMode === undefined;
   const wakeup = new Notifier();
   const options = { mode, data: false, unreadable: true, signal, [onStaleChange]: () => wakeup.notify() };
   await using cache = await client.cache(path, options);
@@ -105,6 +111,12 @@ async function* watch(
     } else {
       // Children often have unique names, so the tracker would grow forever if it kept the dead ones.
       if (mode === "children" && liveness.status === "dead") tracker.forget(liveness.path);
+      // cversion also counts members that have left. An unused directory has the same stat as a kept TTL znode.
+      if (mayWarn && (liveness.stat?.cversion ?? 0) !== 0) {
+        mayWarn = false;
+        const advice = 'pass mode: "children" to watch its members, or mode: "node"';
+        client.logger.warn(`watchAlive ${path}: the znode is a directory; ${advice}`);
+      }
       yield liveness;
     }
   }

@@ -7,10 +7,12 @@ import type { ZnodeTree } from "../../../test/support/fake/znode-tree.ts";
 import { clientForEach } from "../../core/test/support/client-for-each.ts";
 import { type Liveness, type WatchAliveOptions, watchAlive } from "../src/index.ts";
 
-const opened = clientForEach({ readOnly: true });
+const warn = vi.fn();
+const opened = clientForEach({ readOnly: true, logger: { debug() {}, info() {}, warn, error: warn } });
 let tree: ZnodeTree;
 
 beforeEach(() => {
+  warn.mockClear();
   tree = opened.driver.tree;
   tree.create("/w");
 });
@@ -64,6 +66,45 @@ describe("watchAlive() in node mode", () => {
     const watcher = watch("/secret/a");
     expect(await watcher.take()).toEqual([]);
     await expect(watcher.loop.promise).rejects.toMatchObject({ code: "NO_AUTH", path: "/secret" });
+  });
+});
+
+describe("watchAlive() warns of a directory", () => {
+  const warning =
+    'watchAlive /w/a: the znode is a directory; pass mode: "children" to watch its members, or mode: "node"';
+
+  it.each([
+    ["if the znode has a child", () => [tree.create("/w/a"), tree.create("/w/a/b")], [[warning]]],
+    [
+      "if the znode had a child",
+      () => [tree.create("/w/a"), tree.create("/w/a/b"), tree.delete("/w/a/b")],
+      [[warning]],
+    ],
+    ["unless the znode never had a child", () => tree.create("/w/a"), []],
+    ["unless the znode is unreadable", () => tree.createUnreadable("/w/a"), []],
+  ])("%s", async (_name, create, calls) => {
+    create();
+    expect(await statuses(watch("/w/a"))).toEqual(["/w/a alive"]);
+    expect(warn.mock.calls).toEqual(calls);
+  });
+
+  it("once, if the znode is created after the start and then deleted", async () => {
+    const watcher = watch("/w/a");
+    await watcher.take();
+    expect(warn).not.toHaveBeenCalled();
+    tree.create("/w/a");
+    tree.create("/w/a/b");
+    await watcher.take();
+    tree.delete("/w/a/b");
+    tree.delete("/w/a");
+    await watcher.take();
+    expect(warn.mock.calls).toEqual([[warning]]);
+  });
+
+  it.each(["node", "children"] as const)("unless the caller passes the mode %s", async (mode) => {
+    tree.create("/w/a");
+    expect(await watch("/w", { mode }).take()).toHaveLength(1);
+    expect(warn).not.toHaveBeenCalled();
   });
 });
 
