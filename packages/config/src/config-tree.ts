@@ -153,6 +153,8 @@ export class ConfigTree<Value = TreeValue> extends ConfigReader<Value, TreeOrigi
     });
     const { signal, timeoutMs } = options;
     await live.open({ signal, timeoutMs }, openings[0]?.snapshotAfterMs ?? 0);
+    if (options.default !== undefined && !live.isStale && source.isEmpty)
+      client.logger.info(`config ${paths.join(", ")}: no value is stored; using the default`);
     return new ConfigTree(paths, live, client.logger);
   }
 

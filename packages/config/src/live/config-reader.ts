@@ -1,5 +1,5 @@
 import type { ConfigSnapshotError } from "../errors.ts";
-import type { ConfigEvents, Listeners } from "./events.ts";
+import { type ConfigEvents, eventNames, type Listeners } from "./events.ts";
 import type { LiveConfig } from "./live-config.ts";
 import type { Origin } from "./state.ts";
 
@@ -57,7 +57,7 @@ export abstract class ConfigReader<Value, From extends Origin, Version> implemen
   }
 
   /**
-   * Adds a listener. An event without a listener never crashes the process.
+   * Adds a listener. An event without a listener never crashes the process. The client warns of an unknown event.
    *
    * @returns a function that removes the listener, as `off()` does
    */
@@ -65,6 +65,7 @@ export abstract class ConfigReader<Value, From extends Origin, Version> implemen
     type: Type,
     listener: (event: ConfigEvents<Version>[Type]) => void,
   ): () => void {
+    if (!eventNames.includes(type)) this.#live.warnOfUnknownEvent(type);
     return this.#events.on(type, listener);
   }
 

@@ -24,6 +24,8 @@ export interface ConfigEvents<Version> {
   readonly failed: Error;
 }
 
+export const eventNames: readonly string[] = ["change", "invalid", "missing", "unreadable", "snapshotError", "failed"];
+
 /** A change that was withheld from the application because it cannot be decoded or fails validation. */
 export interface InvalidConfig {
   readonly reason: InvalidReason;

@@ -31,6 +31,8 @@ type Node = SnapshotNode | CachedNode;
 
 /** Builds one value from the znodes of all layers. */
 export class TreeSource<Value> {
+  /** Whether every root was missing, or had neither data nor keys, in the last call of `stateOf()`. */
+  isEmpty = false;
   readonly #roots: readonly string[];
   readonly #format: Pick<ConfigFormat<Value>, "decode" | "validate">;
   readonly #layout: Layout;
@@ -76,6 +78,9 @@ export class TreeSource<Value> {
     const isUnknown =
       (this.#isFirst && isRootUnknown) || (denied.length > 0 && neverRead.length === cached.flat().length);
     this.#isFirst = false;
+    this.isEmpty = cached.every((nodes) =>
+      nodes.every(({ path, data }) => this.#roots.includes(path) && !data?.length),
+    );
     const isOutdated = isRootUnknown || neverRead.length < denied.length || this.#substitutes.length > 0;
     return {
       ...this.#state(layers, { source: "server", stale: false, ageMs: 0 }),

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import type { Client } from "@quorate/core";
-import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
+import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import * as z from "zod";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { ConfigTree, ConfigWatcher } from "../../src/index.ts";
@@ -9,13 +9,16 @@ import { clientOf, startServer, temporaryDirectory } from "../support/servers.ts
 
 let client: Client;
 let logged: { readonly message: string }[];
+let infos: string[] = [];
 
 beforeEach(async () => {
   logged = [];
+  const info = (message: string): void => void infos.push(message);
   const warn = (message: string, details?: object): void => {
     logged.push(JSON.parse(JSON.stringify({ message, ...details })));
   };
-  client = await clientOf(await startServer(), { logger: { debug() {}, info() {}, warn, error: warn } });
+  client = await clientOf(await startServer(), { logger: { debug() {}, info, warn, error: warn } });
+  infos = [];
 });
 
 const tagged = "user: shop\npassword: !hunter2\n";
@@ -88,4 +91,70 @@ test.each([
   const message = expect.stringContaining(`config /app: ignoring an invalid change: the value ${problem}`);
   expect(logged).toMatchObject([{ message, mzxid: String(config.invalid?.mzxid) }]);
   expect(JSON.stringify(logged)).not.toContain("hunter2");
+});
+
+const readers = [
+  ["ConfigWatcher", (options?: object) => ConfigWatcher.open(client, "/app", { default: { size: 1 }, ...options })],
+  ["ConfigTree", (options?: object) => ConfigTree.open(client, "/app", { default: { size: 1 }, ...options })],
+] as const;
+const defaultLine = (paths = "/app"): string => `config ${paths}: no value is stored; using the default`;
+
+describe.each(readers)("%s", (_name, open) => {
+  test.each(["changed", "error", "toString"])(
+    "on() warns of the unknown event %j, and of no known one",
+    async (type) => {
+      await using config = await open();
+      const known = ["change", "invalid", "missing", "unreadable", "snapshotError", "failed"];
+      for (const name of [...known, type]) (config as ConfigWatcher).on(name as never, () => {});
+      const message = `config /app: the event "${type}" is never emitted; use one of ${known.join(", ")}`;
+      expect(logged).toEqual([{ message }]);
+    },
+  );
+
+  test.each([
+    ["missing", undefined, [defaultLine()]],
+    ["without data", null, [defaultLine()]],
+    ["empty", "", [defaultLine()]],
+    ["equal to the default", '{"size": 1}', []],
+  ])(
+    "open() logs the use of the default only if no value is stored: a znode that is %s",
+    async (_state, data, lines) => {
+      if (data !== undefined) await client.create("/app", data);
+      await using _ = await open();
+      expect([infos, logged]).toEqual([lines, []]);
+    },
+  );
+
+  test("a return to the default after open() logs no second info line", async () => {
+    await using config = await open();
+    await client.create("/app", '{"size": 2}');
+    await eventually(() => config.version.mzxid > 0n);
+    await client.delete("/app");
+    await eventually(() => config.version.mzxid === 0n);
+    expect(infos).toEqual([defaultLine()]);
+  });
+
+  test("open() logs no info line if it uses a snapshot of the default", async () => {
+    const options = { snapshotFile: join(await temporaryDirectory(), "snapshot") };
+    await (await open(options)).close();
+    infos = [];
+    await client.create("/app", "[");
+    await using config = await open(options);
+    expect([config.version.stale, infos]).toEqual([true, []]);
+  });
+
+  test("open() logs no info line if it rejects the default", async () => {
+    await expect(open({ schema: z.object({ size: z.string() }) })).rejects.toThrow("invalid");
+    expect(infos).toEqual([]);
+  });
+});
+
+test.each([
+  ["names all roots if no layer has a key", "/base", {}, [defaultLine("/base, /canary")]],
+  ["logs nothing if a layer has a key with an empty string", "/canary/name", {}, []],
+  ["logs nothing for an empty root without a default", "/base", undefined, []],
+])("ConfigTree.open() %s", async (_name, path, fallback, lines) => {
+  await client.create(path, "", { parents: true });
+  await using _ = await ConfigTree.open(client, ["/base", "/canary"], { codec: "text", default: fallback });
+  expect(infos).toEqual(lines);
 });

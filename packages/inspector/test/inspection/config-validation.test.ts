@@ -1,5 +1,5 @@
 import type { Client } from "@quorate/core";
-import { expect, test, vi } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { useClient } from "../../../../test/support/use-server.ts";
 import { describeJsonError } from "../../src/inspection/formats/json-syntax.ts";
@@ -55,6 +55,16 @@ test.each([
   const path = await stored(before);
   await inspection.change({ do: "edit-config", path, text, version: 0 });
   expect(await textAt(path)).toBe(text);
+});
+
+test("roll-back-config of a deleted configuration does not log the use of a default", async () => {
+  const info = vi.spyOn(client.logger, "info");
+  onTestFinished(() => info.mockRestore());
+  const path = await stored("a: 1");
+  await inspection.change({ do: "edit-config", path, text: "a: 2", version: 0 });
+  await client.delete(path);
+  await inspection.change({ do: "roll-back-config", path, version: 0 });
+  expect(info).not.toHaveBeenCalled();
 });
 
 test("edit-config with dryRun writes nothing", async () => {

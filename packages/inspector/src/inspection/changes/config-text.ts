@@ -1,6 +1,6 @@
 import { ConfigWatcher, codecNamed, type ExpectedVersion, MissingPackageError } from "@quorate/config";
 import type { Client } from "@quorate/core";
-import { historyPathOf, invalidArgument, joinPath } from "@quorate/core/internal";
+import { historyPathOf, invalidArgument, joinPath, quietDefault } from "@quorate/core/internal";
 import { type CallOptions, withDeadline } from "@quorate/core/recipe";
 import type { ConfigValidation, ConfigVersion } from "../../view.ts";
 import { configFormats, formatOfName, formatsOfText, storedFormats } from "../formats/detect-format.ts";
@@ -130,7 +130,7 @@ function withConfig<T>(
     const isProtected = hazard?.owner === "Spring" ? validation?.protectSpring : hazard?.isAvoided;
     const history = isProtected ? undefined : ({ keep: "stored" } as const);
     // A deleted configuration can be restored from its history.
-    const configOptions = { codec: "text", history, author, default: "", ...inner } as const;
+    const configOptions = { codec: "text", history, author, default: "", [quietDefault]: true, ...inner } as const;
     await using config = await ConfigWatcher.open(client, path, configOptions);
     return await use(config, inner);
   });
