@@ -61,7 +61,10 @@ export const lockRunner: unique symbol = Symbol(
  * caller does not await runs concurrently with the rest of the caller.
  *
  * It works in providers and controllers of any scope, also from `useFactory`, except for a factory in a lazy-loaded
- * module. It combines with other decorators, such as `@Get()`, in either order.
+ * module. It combines with decorators that only store metadata, such as `@Get()`, in either order.
+ *
+ * Write it above the outermost `@Transactional()`. Otherwise the lock is released before the commit, and updates can be
+ * lost. A database transaction that a caller or an interceptor has begun has the same effect.
  *
  * The call rejects as `Mutex.run()` does: with the method's error, with LeaseLostError if the lock was lost before the
  * method ended, with TimeoutError, and with AbortedError if it outlasts shutdown.

@@ -33,8 +33,11 @@ test("every sample declares its leases with await using", () => {
   expect(samplesWith(/(const|let) \w+ = await .*\.(acquire|tryAcquire|downgrade|take)\(/)).toEqual([]);
 });
 
-test("every sample that drains or handles SIGTERM stops with shutdown(), which waits for held locks", () => {
-  expect(samplesWith(/client\.drain\(.*\);|\.(on|once)\("SIGTERM"/, /client\.shutdown\(/)).toEqual([]);
+// Next.js does not expose its HTTP server, so shutdown() would close the client during a request.
+test("every sample that drains or handles SIGTERM outside Next.js stops with shutdown(), which waits for held locks", () => {
+  expect(samplesWith(/client\.drain\(.*\);|\.(on|once)\("SIGTERM"/, /client\.shutdown\(/)).toEqual([
+    "docs/operating/frameworks.md#graceful-shutdown",
+  ]);
 });
 
 test("the services of examples/compose have more than the 28 s of shutdown() to stop", () => {

@@ -23,10 +23,10 @@ test("every entry of scenes.ts matches a code block", () => {
 /**
  * Blocks that use the native driver are skipped where its binding cannot be compiled. Those that use Kerberos are only
  * compiled, because the embedded server has no GSSAPI: test/processes/kerberos.test.ts makes their calls.
- * postgresql.test.ts runs the block that needs a database.
+ * postgresql.test.ts and test/packaging/typeorm.test.ts run the blocks that need a database.
  */
 const canRun = ({ code }: CodeBlock): boolean =>
-  !/"(@quorate\/kerberos|pg)"/.test(code) && (isNativeExpected || !code.includes('"@quorate/native"'));
+  !/"(@quorate\/kerberos|pg|typeorm)"/.test(code) && (isNativeExpected || !code.includes('"@quorate/native"'));
 
 async function run(block: CodeBlock, scene: Scene, expectHere: typeof expect): Promise<void> {
   await using stage = await Stage.open({ tls: scene.tls === true });

@@ -5,7 +5,9 @@ import { type CodeBlock, codeBlock, codeBlocks, documents } from "../documents.t
 test("every ts block of the documents type-checks", () => {
   const blocks = documents().flatMap((document) => codeBlocks(document));
   expect(blocks.map(({ path }) => path)).toContain("README.md");
-  expect(typeErrors(blocks)).toEqual([]);
+  // Only test/packaging/typeorm.test.ts installs TypeORM, so that test type-checks this block.
+  const withTypeOrm = "docs/operating/frameworks.md#database-transactions";
+  expect(typeErrors(blocks.filter(({ name }) => name !== withTypeOrm))).toEqual([]);
 });
 
 /** The settings that the manual gives its readers. They resolve Quorate to its built declarations. */
