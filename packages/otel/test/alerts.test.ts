@@ -6,6 +6,7 @@ import { Schedule } from "@quorate/schedule";
 import { Queue } from "@quorate/sync";
 import { EmbeddedServer } from "@quorate/testing";
 import { beforeAll, describe, expect, test } from "vitest";
+import { codeBlock } from "../../../test/docs/documents.ts";
 import { Exported } from "./support/exported.ts";
 import { monitoring, promtool, testRules } from "./support/promtool.ts";
 
@@ -31,13 +32,18 @@ beforeAll(async () => {
 type Input = readonly [series: string, values: string, instance?: string, namespace?: string];
 
 /** Runs `promtool test rules`, and resolves with its report if the test fails. */
-function evaluate(inputs: readonly Input[], expectations: object, interval = "1m"): Promise<string | undefined> {
+function evaluate(
+  inputs: readonly Input[],
+  expectations: object,
+  interval = "1m",
+  rules?: string,
+): Promise<string | undefined> {
   const series = inputs.map(([pattern, values, instance = "a", namespace]) => {
     const line = lines.find((each) => new RegExp(`^${pattern}`).test(each)) ?? "";
     const target = `job="app",instance="${instance}"${namespace ? `,namespace="${namespace}"` : ""}`;
     return { series: line.replace(/\} \S+$/, `,${target}}`), values };
   });
-  return testRules({ interval: "1m", input_series: series, ...expectations }, interval);
+  return testRules({ interval: "1m", input_series: series, ...expectations }, interval, rules);
 }
 
 /** Whether the alert fires, by minute. */
@@ -254,6 +260,35 @@ describe.skipIf(promtool === undefined)("with promtool", () => {
     }));
     const tests = { promql_expr_test: [{ ...firingAlerts, exp_samples }] };
     expect(await evaluate([...dead, ...stopped], tests)).toBeUndefined();
+  });
+
+  describe("the manual's QuorateScheduleOverdue that names production", () => {
+    const { code } = codeBlock("docs/operating/metrics.md#when-the-observing-processes-are-gone", "yaml");
+    const crashLooping = staging(due, "86400 stale _x3 ".repeat(5).trim());
+    const deleted = staging(due, "60+60x2 stale");
+    const healthy = production(due, "60+60x20");
+    const firingIn = (namespaces: readonly string[]): object => {
+      const exp_samples = namespaces.map((namespace) => ({
+        labels: `{alertname="QuorateScheduleOverdue",namespace="${namespace}"}`,
+        value: 1,
+      }));
+      return { promql_expr_test: [{ ...firingAlerts, exp_samples }] };
+    };
+
+    test.for<[title: string, inputs: Input[], firing: string[], firingWithShippedRule: string[]]>([
+      [
+        "fires for a dead production while staging is in a crash loop",
+        [production(due, "300x4 stale"), crashLooping],
+        ["production"],
+        [],
+      ],
+      ["is silent for a deleted namespace while no namespace exports", [deleted], [], ["staging"]],
+      ["is silent for a deleted namespace while production is healthy", [healthy, deleted], [], []],
+      ["fires for a late staging that still exports", [healthy, staging(due, "60x20")], ["staging"], ["staging"]],
+    ])("%s", async ([, inputs, firing, firingWithShippedRule]) => {
+      expect(await evaluate(inputs, firingIn(firing), "1m", code)).toBeUndefined();
+      expect(await evaluate(inputs, firingIn(firingWithShippedRule))).toBeUndefined();
+    });
   });
 
   const failures = "db_client_operation_duration_count.*CLOSED";
