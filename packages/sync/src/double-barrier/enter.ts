@@ -53,7 +53,7 @@ type EntryStep =
   /** A round is in progress and no member has left yet. An extra member may join, as with Curator. */
   | { readonly kind: "join"; readonly roster: Roster; readonly version: number }
   /** A round is ending. New members must wait until it has ended. */
-  | { readonly kind: "wait-for-next-round"; readonly blocker: string }
+  | { readonly kind: "wait-for-next-round"; readonly blocker: string; readonly roster: Roster }
   /** All members of the round are gone, but its `ready` still exists. */
   | { readonly kind: "clear"; readonly roster: Roster; readonly version: number }
   /** A Curator or kazoo member opened the round. */
@@ -68,7 +68,7 @@ function nextStep({ ready, names }: BarrierState, name: string, size: number): E
   if (hasParticipant(roster, name)) return { kind: "passed", roster };
   const [blocker] = names.filter((member) => hasParticipant(roster, member));
   if (blocker === undefined) return { kind: "clear", roster, version };
-  return roster.left.length > 0 ? { kind: "wait-for-next-round", blocker } : { kind: "join", roster, version };
+  return roster.left.length > 0 ? { kind: "wait-for-next-round", blocker, roster } : { kind: "join", roster, version };
 }
 
 /**
@@ -92,7 +92,7 @@ export function enter(barrier: BarrierContext, former: Set<string>, signal: Abor
       arrival = await retryInSession(session, () => arrive(barrier, node, signal), signal);
       if (arrival.kind === "inside") return arrival.entered;
     } finally {
-      if (arrival?.kind !== "inside") await deleteOwnNode(session, path).catch(() => {});
+      if (arrival === undefined || arrival.kind === "retry") await deleteOwnNode(session, path).catch(() => {});
     }
     if (arrival.kind === "blocked") await waitForDeletion(session, memberPath(barrier, arrival.blocker), signal).done;
     return undefined;
@@ -104,7 +104,7 @@ type Arrival =
   | { readonly kind: "inside"; readonly entered: Entered }
   /** The member must create a new znode and retry. */
   | { readonly kind: "retry" }
-  /** The member must retry with a new znode after the blocker has left. */
+  /** The member has deleted its znode, and must retry with a new one after the blocker has left. */
   | { readonly kind: "blocked"; readonly blocker: string };
 
 type MemberNode = Pick<Entered, "session" | "name" | "path" | "czxid">;
@@ -142,7 +142,14 @@ async function arrive(barrier: BarrierContext, node: MemberNode, signal: AbortSi
       const state = await readState(session, barrier, signal);
       const step = nextStep(state, name, barrier.size);
       if (step.kind === "evicted") return { kind: "retry" };
-      if (step.kind === "wait-for-next-round") return { kind: "blocked", blocker: step.blocker };
+      if (step.kind === "wait-for-next-round") {
+        // The next round may have begun since the read, and counted this znode. The member must then stay.
+        const withdrawal = session.transaction().check(barrier.path, state.version).delete(path);
+        // Curator and kazoo members end a round without a write to the directory.
+        if (Object.keys(step.roster.guests).length > 0) withdrawal.check(barrier.ready, state.ready?.version);
+        if (await tryCommit(withdrawal, signal)) return { kind: "blocked", blocker: step.blocker };
+        continue;
+      }
       // Many members may see that the barrier is full. Opening the round reads every member's znode, so only the last
       // to arrive does it. The others take over if it has not done so after a delay.
       const shouldDefer = step.kind === "open" && state.membersChangedBy !== node.czxid && !isOverdue;

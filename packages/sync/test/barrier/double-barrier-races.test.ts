@@ -1,4 +1,5 @@
 import { type Client, systemRandom } from "@quorate/core";
+import { Notifier } from "@quorate/core/internal";
 import { zookeeperTest } from "@quorate/testing/vitest";
 import { beforeEach, describe, expect, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
@@ -35,6 +36,16 @@ async function memberPathOf(client: Client, id: string): Promise<string> {
   return expect.fail(`${id} is not inside`);
 }
 
+/** Runs `happen` after the server has listed the members, and before the client has the response. */
+function afterNextListing({ session }: Client, happen: () => Promise<unknown>): void {
+  const children = session.children.bind(session);
+  vi.spyOn(session, "children").mockImplementationOnce(async (...call) => {
+    const names = await children(...call);
+    await happen();
+    return names;
+  });
+}
+
 describe("DoubleBarrier races between a read and the following write", () => {
   test("enter() does not count a member that disappears before the round opens", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
@@ -46,6 +57,45 @@ describe("DoubleBarrier races between a read and the following write", () => {
     });
     await using stay = await memberOf(client, "a").enter();
     expect([...stay.members].sort()).toEqual(["a", "second"]);
+    await other.delete(`${path}/second`);
+  });
+
+  test("enter() stays in the next round if that counts the member before it has withdrawn", async ({ zookeeper }) => {
+    await using client = await zookeeper.connect();
+    await using other = await zookeeper.connect();
+    const [slow, quick] = [memberOf(client, "slow"), memberOf(other, "quick")];
+    const [stay] = await Promise.all([slow.enter(), quick.enter()]);
+    await stay.release();
+    const [isClosing, isWithdrawing, isCounted] = [new Notifier(), new Notifier(), new Notifier()];
+    beforeNextCommit(other.session, () => (isClosing.notify(), isWithdrawing.wait()));
+    const leaving = quick.leave();
+    await isClosing.wait();
+    afterNextListing(client, () => (isWithdrawing.notify(), isCounted.wait()));
+    const entering = slow.enter();
+    await leaving;
+    await quick.enter();
+    const counted = await memberPathOf(other, "slow");
+    isCounted.notify();
+    expect((await entering).path).toBe(counted);
+    const ending = { members: 2, lost: [], unknown: [] };
+    expect(await Promise.all([slow.leave(), quick.leave()])).toEqual([ending, ending]);
+  });
+
+  test("enter() stays in the next round if a Curator member opens it before the withdrawal", async ({ zookeeper }) => {
+    await using client = await zookeeper.connect();
+    await using other = await zookeeper.connect();
+    const member = memberOf(client, "a");
+    await guest(other, "first");
+    await (await member.enter()).release();
+    let counted = "";
+    afterNextListing(client, async () => {
+      await other.transaction().delete(`${path}/first`).delete(`${path}/ready`).commit();
+      await guest(other, "second");
+      counted = await memberPathOf(other, "a");
+      await other.create(`${path}/ready`);
+    });
+    await using stay = await member.enter();
+    expect(stay.path).toBe(counted);
     await other.delete(`${path}/second`);
   });
 
