@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { ConfigTree, ConfigWatcher } from "@quorate/config";
 import { type Client, connect, type Logger } from "@quorate/core";
+import { lineLogger } from "@quorate/core/internal";
 import { LeaderLatch } from "@quorate/leader";
 import { EphemeralNode, Group } from "@quorate/liveness";
 import { Mutex } from "@quorate/lock";
@@ -8,7 +9,7 @@ import { ServiceRegistry } from "@quorate/registry";
 import { Schedule } from "@quorate/schedule";
 import { Shards } from "@quorate/shards";
 import { Queue } from "@quorate/sync";
-import { simulate } from "@quorate/testing/simulation";
+import { type SimulatedEnsemble, simulate } from "@quorate/testing/simulation";
 import { expect, test } from "vitest";
 
 type Line = readonly [level: keyof Logger, message: string];
@@ -92,4 +93,49 @@ test("recipes repeat no message during an outage", async () => {
   const messages = messagesAt(await linesOfOutage(startRecipes), "info", "warn", "error");
   expect(messages).toEqual([...new Set(messages)]);
   expect(messages.length).toBeLessThan(25);
+});
+
+type Incident = (client: Client, ensemble: SimulatedEnsemble) => Promise<void>;
+
+test.for<[string, number, Incident]>([
+  [
+    "once a minute while a write exceeds jute.maxbuffer",
+    3,
+    async (client) => {
+      await using config = await ConfigWatcher.open(client, "/config", { default: "" });
+      await config.set("x".repeat(5_000), { timeoutMs: 180_000 }).catch(ignore);
+    },
+  ],
+  [
+    "never in a rolling restart",
+    0,
+    async (_, { members }) => {
+      for (const member of [...members, ...members]) {
+        member.kill();
+        await sleep(2_000);
+        member.start();
+        await sleep(3_000);
+      }
+    },
+  ],
+  [
+    "never if the client itself moves to other servers",
+    0,
+    async (client) => {
+      for (let move = 0; move < 30; move++) {
+        client.setServers(`zk${(move % 3) + 1}:2181`);
+        await sleep(1_000);
+      }
+    },
+  ],
+])("the default log warns of a connection that keeps breaking: %s", async ([, count, incident]) => {
+  const lines: string[] = [];
+  await simulate({ seed: 1 }, async (world) => {
+    const ensemble = world.ensemble({ members: 5, maxRequestBytes: 4_096 });
+    await sleep(10_000);
+    await using client = await connect(ensemble.connectString, { logger: lineLogger((line) => lines.push(line)) });
+    await incident(client, ensemble);
+    await sleep(60_000);
+  });
+  expect(lines.filter((line) => /keeps breaking.*jute\.maxbuffer/.test(line))).toHaveLength(count);
 });
