@@ -85,10 +85,10 @@ test("doctor does not blame an expired client certificate for a refused connecti
   expect(finding?.advice).toMatch(/^check that the server is running/);
 });
 
-test("doctor names maxClientCnxns as a possible cause if the server is at that limit", async () => {
+test("doctor names maxClientCnxns and maxCnxns as possible causes if the server closes new connections", async () => {
   for (let count = 0; count < maxClientCnxns; count++) {
     const client = await connect(ensemble.connectString);
     onTestFinished(() => client.close());
   }
-  expect((await diagnose(ensemble.connectString))?.advice).toContain("maxClientCnxns");
+  expect((await diagnose(ensemble.connectString))?.advice).toMatch(/maxClientCnxns.*maxCnxns/);
 });

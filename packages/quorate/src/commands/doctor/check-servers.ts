@@ -7,6 +7,9 @@ import { type Finding, ok, problem, warning } from "./findings.ts";
 
 const slowResponseMs = 100;
 const manyOutstanding = 10;
+/** Both causes give the same response. */
+const notServingAdvice =
+  "either it has no quorum, so check the other servers; or it is a healthy leader with leaderServes=no, which needs no action";
 
 /** Checks DNS, the port, TLS and the response of each server, and then the ensemble as a whole. */
 export async function checkServers(queries: readonly ServerQuery[]): Promise<Finding[]> {
@@ -46,8 +49,7 @@ function findingOf(check: string, by: string, report: ServerReport, tls: TlsOpti
   }
   if (mode === "silent")
     return warning(check, `${report.problem ?? ""} (${by})`, "add srvr to 4lw.commands.whitelist, as in the default");
-  if (mode === "not-serving")
-    return problem(check, `running, but not serving requests (${by})`, "it has no quorum; check the other servers");
+  if (mode === "not-serving") return problem(check, `running, but not serving requests (${by})`, notServingAdvice);
   if (mode === "read-only")
     return problem(check, `partitioned from the quorum, read-only (${by})`, "check the network between the servers");
   const about = `${mode}, ${report.version ?? "unknown version"}, responded in ${answerMs.toFixed(1)} ms (${by})`;
@@ -72,13 +74,13 @@ function adviceFor(why: string, tls: TlsOptions | undefined): string {
       expiryAdvice(tls) ??
       "the server rejected the handshake; check that --tls-cert is a valid client certificate from a CA that the server trusts, and the server's TLS versions and ciphers"
     );
-  // At maxClientCnxns, a server closes new connections without a response, as it does after a wrong protocol.
+  // At either limit, a server closes new connections without a response, as it does after a wrong protocol.
   if (/closed the connection|socket disconnected|ECONNRESET|EPIPE/.test(why)) {
     const mismatch =
       tls === undefined
         ? "the port requires --tls"
         : "this is not the TLS port, or the server rejects the client certificate";
-    const causes = `possible causes: this client's address has reached maxClientCnxns; a proxy cannot reach the server; ${mismatch}`;
+    const causes = `possible causes: this client's address has reached maxClientCnxns; the server has reached maxCnxns; a proxy cannot reach the server; ${mismatch}`;
     return [expiryAdvice(tls) ?? [], causes].flat().join("; other ");
   }
   if (/TLS|certificate/.test(why)) return "check that this is the TLS port, and that --tls-ca has the server's CA";

@@ -6,7 +6,7 @@ import { EmbeddedServer } from "@quorate/testing";
 import { afterEach, expect, test, vi } from "vitest";
 import { refusingPort } from "../../../../../test/support/refusing-port.ts";
 import { measureClock } from "../../../src/commands/doctor/check-clocks.ts";
-import { checkEnsemble } from "../../../src/commands/doctor/check-servers.ts";
+import { checkEnsemble, checkServers } from "../../../src/commands/doctor/check-servers.ts";
 import { checkSession } from "../../../src/commands/doctor/check-session.ts";
 import { call } from "../../support/call.ts";
 
@@ -22,6 +22,19 @@ test("checkSession() warns if the server changed the session timeout, and delete
   expect(await client.children("/")).toEqual(["zookeeper"]);
   const [asAsked] = await checkSession(client, 40_000, signal);
   expect(asAsked).toMatchObject({ verdict: "ok" });
+});
+
+test.for([
+  ["leaderServes=no", "is not serving", "This ZooKeeper instance is not currently serving requests\n"],
+  ["maxCnxns", "closes new connections", undefined],
+] as const)("checkServers() names %s if a server %s", async ([setting, , response]) => {
+  await using server = createServer((socket) =>
+    socket.once("data", () => (response === undefined ? socket.resetAndDestroy() : socket.end(response))),
+  );
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const { port } = server.address() as AddressInfo;
+  const [finding] = await checkServers([{ server: { host: "127.0.0.1", port }, timeoutMs: 60_000, signal }]);
+  expect(finding).toMatchObject({ verdict: "problem", advice: expect.stringContaining(setting) });
 });
 
 test("checkEnsemble() reports several leaders as a problem and mixed versions as a warning", () => {
