@@ -166,6 +166,6 @@ export class ScheduleOperations {
 /** Whether `node` still lists every trigger that was added after `base`. */
 function keepsTriggersSince(base: Znode | undefined, { stat }: Znode): boolean {
   if (base !== undefined && base.stat.czxid !== stat.czxid) return false;
-  const writes = stat.version - (base?.stat.version ?? -1);
+  const writes = (stat.version - (base?.stat.version ?? -1)) | 0;
   return writes > 0 && writes <= maxTriggers;
 }

@@ -99,7 +99,7 @@ async function evictIdle(
   const holderPath = joinPath(queue.directory, holder);
   const stat = await session.exists(holderPath);
   // A claim also writes the holder's znode, so a restored state cannot hide a running callback.
-  if (stat === undefined || (stat.version > 0 && Number(stat.mtime) >= dueAt)) return;
+  if (stat === undefined || (stat.version !== 0 && Number(stat.mtime) >= dueAt)) return;
 
   // Slow servers delay the holder's claim as they delayed these reads. Older waiters evict first.
   await pause(Math.max(claimMs, 4 * elapsedSince(startedAt)) + (isNew() ? claimMs : 0), signal);

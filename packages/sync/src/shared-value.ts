@@ -108,7 +108,7 @@ export class SharedValue<Value = unknown, Input = Value> {
     const context = { op: "set", path: this.path };
     checkOptions(options, setOptions, context);
     const { version, signal, timeoutMs } = options;
-    if (version !== undefined) checkInteger("version", version, { min: -1 }, context);
+    if (version !== undefined) checkInteger("version", version, { min: -(2 ** 31) }, context);
     let known = this.#returned;
     const matches = (node: Znode | undefined): boolean =>
       version === undefined || (stampOf(node).version === version && !isReused(stampOf(node), known));
@@ -268,11 +268,11 @@ export class SharedValue<Value = unknown, Input = Value> {
 
 /**
  * Whether the version number of `current` already belonged to another write when `known` was read: the znode was
- * recreated or restored since.
+ * recreated or restored since. A missing znode has mzxid 0, and versions wrap as an int32.
  */
 function isReused(current: SharedStamp, known: SharedStamp | undefined): boolean {
-  if (known === undefined || current.version < 0) return false;
-  return current.version <= known.version && current.mzxid !== known.mzxid;
+  if (known === undefined || known.mzxid === 0n || current.mzxid === 0n) return false;
+  return ((current.version - known.version) | 0) <= 0 && current.mzxid !== known.mzxid;
 }
 
 /** Marks the error of a read as not applied, because a read changes nothing. */
@@ -312,7 +312,8 @@ export interface SharedSetOptions extends CallOptions {
   /**
    * Writes only if the znode has this version, or with -1, only if it does not exist. Default: any version. A recreated
    * znode reuses version numbers, so a number that may refer to the old znode is rejected until this instance has
-   * returned a state of the new one. `compareAndSet()` has no such ambiguity.
+   * returned a state of the new one. `compareAndSet()` has no such ambiguity. After 2^32 - 1 writes, a znode has
+   * version -1 itself, and -1 matches it too.
    */
   readonly version?: number | undefined;
 }

@@ -196,7 +196,7 @@ describe("SharedValue", () => {
       expect.objectContaining({ code: "INVALID_ARGUMENT" }),
     );
     const value = new SharedValue<number>(client, path);
-    for (const version of [-2, 1.5, Number.NaN, "1" as never]) {
+    for (const version of [-(2 ** 31) - 1, 1.5, Number.NaN, "1" as never]) {
       expect(await failureOf(value.set(1, { version }))).toMatchObject({ code: "INVALID_ARGUMENT" });
     }
     for (const seen of [undefined, null, {}, { version: 1 }, { version: "1", mzxid: 1n }] as never[]) {

@@ -27,5 +27,5 @@ export function setAtVersion(
   const padding = fits ? gap : 0;
   for (let index = 0; index < padding; index++) transaction.set(path, null, { version: from + index });
   transaction.set(path, data, { version: from + padding });
-  return { version: from + padding + 1, index: padding };
+  return { version: (from + padding + 1) | 0, index: padding };
 }

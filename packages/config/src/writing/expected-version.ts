@@ -1,12 +1,19 @@
 import { InvalidArgumentError, type Stat } from "@quorate/core";
-import { checkInteger, defineCallOptions, describeValue, type OptionNames } from "@quorate/core/internal";
+import {
+  checkInteger,
+  defineCallOptions,
+  describeValue,
+  invalidArgument,
+  type OptionNames,
+} from "@quorate/core/internal";
 import { type CallOptions } from "@quorate/core/recipe";
 
 export interface SetOptions extends CallOptions {
   /**
    * Writes only if the znode still has this version. Pass `config.version` itself or an entry of `history()`, which
    * matches only that exact write. A number can also match a recreated or restored znode, unless it is the number that
-   * this watcher last returned for the old znode. Default: any version.
+   * this watcher last returned for the old znode. The number -1 and the default value's version are invalid.
+   * Default: any version.
    */
   readonly version?: number | ExpectedVersion | undefined;
   /** @deprecated Use `version`. */
@@ -49,8 +56,11 @@ export function expectedVersion(
   const { ifVersion, version = ifVersion } = options;
   if (version === undefined) return undefined;
   const isObject = typeof (version as Partial<ExpectedVersion> | null)?.mzxid === "bigint";
-  const expected = isObject ? (version as ExpectedVersion) : { version: version as number };
-  checkInteger(options.version === undefined ? "ifVersion" : "version", expected.version, { min: 0 }, context);
+  const expected: Expected = isObject ? (version as ExpectedVersion) : { version: version as number };
+  const name = options.version === undefined ? "ifVersion" : "version";
+  checkInteger(name, expected.version, { min: -(2 ** 31) }, context);
+  // Only an mzxid distinguishes a znode whose version has wrapped to -1 from the default value.
+  if (expected.version === -1 && !expected.mzxid) throw invalidArgument(name, "that of a stored value", -1, context);
   if (ifVersion !== undefined && ifVersion !== expected.version) {
     throw new InvalidArgumentError(
       `version ${expected.version} conflicts with ifVersion ${describeValue(ifVersion)}`,

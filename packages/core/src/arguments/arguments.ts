@@ -180,13 +180,14 @@ export function bytesOf(data: Data, context: CallTarget): Uint8Array | null {
 /**
  * Returns the expected version of a write. The default, -1, matches any version.
  *
- * @throws InvalidArgumentError if the version is not an integer from -1 to 2^31 - 1
+ * @throws InvalidArgumentError if the version is not a 32-bit integer
  */
 export function checkedVersion(version: number | undefined, context: CallTarget): number {
   return version === undefined ? -1 : checkInteger("version", version, versionRange, context);
 }
 
-const versionRange = { min: -1, max: 2 ** 31 - 1 };
+/** A znode's version becomes negative after 2^31 writes. */
+const versionRange = { min: -(2 ** 31), max: 2 ** 31 - 1 };
 
 /**
  * Checks an absolute znode path against the server's rules (org.apache.zookeeper.common.PathUtils), so that an invalid

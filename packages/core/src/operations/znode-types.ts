@@ -21,7 +21,7 @@ export interface NodeAcl {
 export interface VersionOptions extends CallOptions {
   /**
    * Applies the operation only if the znode (for `setAcl`, its ACL) has this version. The default, -1, matches any
-   * version.
+   * version. Other negative versions are checked: a znode has them after 2^31 writes.
    */
   readonly version?: number | undefined;
 }

@@ -6,7 +6,7 @@ import { AbortedError } from "../errors/client-errors.ts";
 import { asNotApplied, isResponseLost, isServerUnavailable } from "../errors/outcome.ts";
 import { BadVersionError, ignoreNoNode, NodeExistsError, NoNodeError } from "../errors/server-errors.ts";
 import { quorumRead } from "../operations/quorum-read.ts";
-import { beforeLateWrite, type InternalCallOptions, storedVersion } from "../operations/request-executor.ts";
+import { beforeLateWrite, type InternalCallOptions } from "../operations/request-executor.ts";
 import type { Znode } from "../operations/znode-types.ts";
 import { type BackoffOptions, backoffMs } from "../retry/backoff.ts";
 import type { Session } from "../session/session.ts";
@@ -136,7 +136,7 @@ async function checkBeforeWrite(write: Write, guarded: Znode | undefined): Promi
 async function send({ client, path, base, data, options }: Write, writing: InternalCallOptions): Promise<Stat> {
   const { acl, parents = "container", transaction } = options;
   if (transaction !== undefined) return transaction.commit(data, writing);
-  if (base !== undefined) return client.set(path, data, Object.assign(writing, { [storedVersion]: base.stat.version }));
+  if (base !== undefined) return client.set(path, data, Object.assign(writing, { version: base.stat.version }));
   return (await client.create(path, data, { ...writing, parents, ...(acl && { acl }) })).stat;
 }
 

@@ -45,8 +45,8 @@ export function parsePort(text: string): number {
 /** @throws commander's InvalidArgumentError */
 export function parseVersion(text: string): number {
   const version = Number(text);
-  if (/^-?\d+$/.test(text) && version >= -1 && version < 2 ** 31) return version;
-  throw new InvalidArgumentError("Expected an integer >= 0, or -1 for any version.");
+  if (/^-?\d+$/.test(text) && version >= -(2 ** 31) && version < 2 ** 31) return version;
+  throw new InvalidArgumentError("Expected a 32-bit integer.");
 }
 
 /**

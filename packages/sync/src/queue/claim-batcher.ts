@@ -117,7 +117,7 @@ export class ClaimBatcher {
   async #send(batch: PendingStep[]): Promise<void> {
     let bytes = 0;
     for (const { step } of batch) {
-      step.markerVersion = this.marker.version + 1;
+      step.markerVersion = (this.marker.version + 1) | 0;
       bytes += batch.length === 1 ? step.writes.dataBytes : step.writes.bytes;
     }
     try {

@@ -256,7 +256,7 @@ export class EphemeralClaim implements Claim {
     this.#cancelRefundOnClose = beforeClose(session, () => {
       if (step.markerVersion === undefined) return;
       // Later batches change the marker's version, but none is sent before this one's outcome is known.
-      const markerVersion = this.#marker.version >= step.markerVersion ? undefined : step.markerVersion;
+      const markerVersion = ((this.#marker.version - step.markerVersion) | 0) >= 0 ? undefined : step.markerVersion;
       const refund = this.#refund(session.transaction(), version + 1).check(this.#marker.path, markerVersion);
       // It fails if the claim was not applied, and then there is nothing to refund.
       refund.commit().catch(() => {});

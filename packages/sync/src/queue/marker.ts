@@ -158,7 +158,7 @@ export class Marker {
         }
       }
       if (committed === undefined) continue;
-      this.#version = version + 1;
+      this.#version = (version + 1) | 0;
       return committed;
     }
   }
@@ -189,7 +189,7 @@ export class Marker {
     };
     const result = await determineOutcome(session, lost, write);
     const committed = result === "conflict" ? await this.#recover(lost, tag) : undefined;
-    if (committed === undefined) this.#version = version + 2;
+    if (committed === undefined) this.#version = (version + 2) | 0;
     return committed;
   }
 

@@ -7,7 +7,7 @@ export function rejectedConfig({ version, changedMs, instances, counts }: Config
   if (count === 0) return [];
   const keys = [...new Set(instances.flatMap(({ issues }) => issues))].slice(0, 5).join(", ");
   const share = `rejected by ${count} of ${counted(count + behind + applied, "instance")}`;
-  const message = version < 0 ? `missing znode ${share}` : `version ${version} ${share}: ${keys}`;
+  const message = version === -1 ? `missing znode ${share}` : `version ${version} ${share}: ${keys}`;
   const advice = "Correct the value or roll it back: new instances may fail to start. See 'quorate config status'.";
   return [
     {
@@ -16,7 +16,7 @@ export function rejectedConfig({ version, changedMs, instances, counts }: Config
       message,
       advice,
       count,
-      ...(version >= 0 && { sinceMs: changedMs }),
+      ...(version !== -1 && { sinceMs: changedMs }),
     },
   ];
 }

@@ -46,7 +46,7 @@ export class Timeline {
       add(stat.mzxid, Number(stat.mtime));
       if (deletionsIn(znode) > 0) this.#directories.set(path, stat.pzxid);
       // The last change was a retry, whose item may have moved again before it was read.
-      if (stat.version > 0 && stat.mzxid === stat.pzxid && path.endsWith("/items")) this.#creations.add(stat.pzxid);
+      if (stat.version !== 0 && stat.mzxid === stat.pzxid && path.endsWith("/items")) this.#creations.add(stat.pzxid);
     }
     const changes = new Set(this.#directories.values());
     for (const { stat } of all) if (changes.has(stat.czxid)) this.#creations.add(stat.czxid);

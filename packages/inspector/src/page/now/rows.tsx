@@ -196,7 +196,7 @@ export function GroupRow({ item }: { readonly item: GroupItem }): JSX.Element {
 
 export function ConfigRow({ item }: { readonly item: ConfigItem }): JSX.Element {
   const absence = item.instances.length > 0 ? "missing znode" : "no read permission";
-  if (item.version < 0) return <a href={linkTo("config", item.path)}>{absence}</a>;
+  if (item.version === -1) return <a href={linkTo("config", item.path)}>{absence}</a>;
   return (
     <>
       <a href={linkTo("config", item.path)}>version {item.version}</a>

@@ -6,7 +6,7 @@ import { serverCommand, setConnectedAction } from "../../cli/command.ts";
 import { CommandError, ExitStatus, UsageError } from "../../cli/exit-status.ts";
 import { inputData } from "../../cli/input.ts";
 import { decodeText } from "../../cli/input-text.ts";
-import { parseCount } from "../../cli/option-values.ts";
+import { parseVersion } from "../../cli/option-values.ts";
 import type { Output } from "../../cli/output.ts";
 import { safeLine, safeText } from "../../cli/safe-text.ts";
 import { requireStat } from "../../cli/stat.ts";
@@ -38,8 +38,8 @@ export function diffConfig(): Command {
       name: "diff",
       arguments: [
         ["<path>", ""],
-        ["[from]", "a version listed by 'config history'; the previous version if omitted", parseCount],
-        ["[to]", "another version; the current one if omitted", parseCount],
+        ["[from]", "a version listed by 'config history'; the previous version if omitted", parseVersion],
+        ["[to]", "another version; the current one if omitted", parseVersion],
       ],
       summary: "Compare two versions, or the current version with a file",
       details:

@@ -31,7 +31,7 @@ export async function historyEffect(
       const { owner, harmfulPath } = hazard;
       const repair = safeLine(commandLine(command, ["delete", harmfulPath, "--recursive"]));
       out.warn(`the history can keep ${owner} from starting; with ${owner}, use 'quorate set', and run: ${repair}`);
-    } else if (isFirst && version > 0 && !out.isJson) {
+    } else if (isFirst && version !== 0 && !out.isJson) {
       out.note(
         `created ${safeLine(directory)}; if another program lists its parent, delete .history and use 'quorate set'`,
       );

@@ -9,7 +9,7 @@ import type { ConnectionOptions } from "../../cli/connection.ts";
 import { CommandError, ExitStatus, UsageError } from "../../cli/exit-status.ts";
 import { inputData, readUpTo } from "../../cli/input.ts";
 import { decodeText } from "../../cli/input-text.ts";
-import { parseCount, parseDuration } from "../../cli/option-values.ts";
+import { parseCount, parseDuration, parseVersion } from "../../cli/option-values.ts";
 import { checkRecipePath } from "../../cli/recipe-path.ts";
 import { safeLine } from "../../cli/safe-text.ts";
 import { spawnEditor } from "../../cli/spawn.ts";
@@ -67,7 +67,7 @@ export function setConfig(): Command {
         .addOption(dryRun.conflicts(["wait", "version", "keep", "author"]))
         .option("-f, --file <file>", "read the text from a file; - for stdin")
         .addOption(new Option("--if-changed", "write nothing if this text is already stored").conflicts("version"))
-        .option("--version <number>", "write only if the current version matches", parseCount),
+        .option("--version <number>", "write only if the current version matches", parseVersion),
   );
   return setAction<[string, string?], Options>(command, async (run, [path, argument], options) => {
     const { out, signal } = run;
@@ -188,7 +188,7 @@ export function rollbackConfig(): Command {
       examples: [["config rollback /config/app 3", "restore version 3; see 'config history'"]],
     },
     addWriteOptions,
-  ).argument("<version>", "a version listed by 'config history'", parseCount);
+  ).argument("<version>", "a version listed by 'config history'", parseVersion);
   return setConnectedAction<[string, number], WriteOptions>(command, async (run, [path, version], options) => {
     const { client, out, signal } = run;
     const assertValid = await loadSchema(options.schema, run);
