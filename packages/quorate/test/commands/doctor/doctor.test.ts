@@ -33,7 +33,9 @@ test.for([
   );
   await once(server.listen(0, "127.0.0.1"), "listening");
   const { port } = server.address() as AddressInfo;
-  const [finding] = await checkServers([{ server: { host: "127.0.0.1", port }, timeoutMs: 60_000, signal }]);
+  const [finding] = await checkServers([
+    { server: { host: "127.0.0.1", port }, tls: undefined, timeoutMs: 60_000, signal },
+  ]);
   expect(finding).toMatchObject({ verdict: "problem", advice: expect.stringContaining(setting) });
 });
 
