@@ -46,7 +46,7 @@ export class Consumer implements AsyncDisposable {
   ): Promise<Consumer> {
     const consumer = new Consumer(await mkdtemp(join(tmpdir(), "quorate-consumer-")));
     await consumer.write("package.json", JSON.stringify({ private: true, type, dependencies }));
-    await consumer.runWith(environment, "npm", "install", "--engine-strict");
+    await consumer.runWith({ npm_config_engine_strict: "true", ...environment }, "npm", "install");
     return consumer;
   }
 

@@ -35,7 +35,7 @@ const flagsRoute = `
 
 /**
  * Starts background work as the manual describes. The leader's cleanup takes a lock, so that a test can delay it.
- * A registration adds 5 s to the shutdown, so it is optional.
+ * The registration is optional, because the shutdown must also work without one.
  */
 const instrumentation = `
   export async function register() {
@@ -126,9 +126,9 @@ async function serve(
       if (!response.ok) throw new Error(`GET ${path} failed with status ${response.status}:\n${running.stderr}`);
       return response.text();
     },
-    // SIGKILL would leave the child process of `next dev` running.
+    // SIGKILL would leave the child process of `next dev` running. For `next start`, it saves the 5 s of the drain.
     async [Symbol.asyncDispose]() {
-      running.kill("SIGTERM");
+      running.kill(command === "dev" ? "SIGTERM" : "SIGKILL");
       await running.result;
     },
   };
@@ -140,21 +140,23 @@ async function openConnection(port: number): Promise<void> {
   socket.destroy();
 }
 
-test("next start responds during an outage at startup, joins the election after it, and leaves on SIGTERM", async () => {
+test("next start responds during an outage at startup, joins the election after it, and drains on SIGINT", async () => {
   await using server = await EmbeddedServer.start();
   server.freeze();
-  {
-    await using app = await serve("start", server);
-    expect(await app.get("/livez")).toBe("ok");
+  await using app = await serve("start", server);
+  expect(await app.get("/livez")).toBe("ok");
 
-    server.thaw();
-    await eventually(() => server.leaks().ephemerals.some(({ path }) => path.startsWith("/leaders/feed/")));
-    expect(await app.get("/a")).toMatch(/^a 1 /);
-  }
+  server.thaw();
+  await app.running.waitForOutput("leading");
+  expect(await app.get("/a")).toMatch(/^a 1 /);
+
+  app.running.kill("SIGINT");
+  await app.running.result;
+  expect(app.running.stdout).toContain("cleaned up");
   expect(server.leaks().ephemerals).toEqual([]);
 });
 
-test("on SIGTERM, next start disables its instance, serves until the leader's callback ends, and finishes a request in flight", async () => {
+test("on two SIGTERMs, next start disables its instance, serves until the leader's callback ends, and finishes a request in flight", async () => {
   await using server = await EmbeddedServer.start();
   await using client = await connect(server.connectString);
   await using service = await new ServiceRegistry(client).discover("shop");
@@ -169,6 +171,7 @@ test("on SIGTERM, next start disables its instance, serves until the leader's ca
 
   app.running.kill("SIGTERM");
   await eventually(() => service.pick() === undefined);
+  app.running.kill("SIGTERM");
   expect(server.leaks().ephemerals.filter(({ path }) => path.startsWith("/services/shop/"))).toHaveLength(1);
   await openConnection(port);
   expect(await app.get("/livez")).toBe("ok");

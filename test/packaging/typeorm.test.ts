@@ -13,7 +13,7 @@ import { Consumer } from "./consumer.ts";
 
 /** A deferred trigger runs during COMMIT. This one blocks the commit while `commits.paused` is true. */
 const schema = `
-  CREATE TABLE accounts AS SELECT 'alice' AS id, 0 AS balance;
+  CREATE TABLE accounts AS SELECT 'alice' AS id, 0::numeric AS balance;
   CREATE TABLE commits AS SELECT false AS paused;
   CREATE FUNCTION pause_commit() RETURNS trigger LANGUAGE plpgsql AS $$
     BEGIN
@@ -30,7 +30,7 @@ beforeAll(async () => {
   database = await startPostgres();
   await database.query(schema);
   const own = inject("tarballs").filter(({ name }) => /\/(protocol|core|lock|leader|schedule|sync|nestjs)$/.test(name));
-  consumer = await Consumer.install({
+  const dependencies = {
     ...Object.fromEntries(own.map(({ name, file }) => [name, `file:${file}`])),
     "@nestjs/common": "11.2.14",
     "@nestjs/core": "11.2.14",
@@ -39,7 +39,9 @@ beforeAll(async () => {
     pg: "8.23.1",
     typeorm: "1.1.4",
     "typeorm-transactional": "0.5.0",
-  });
+  };
+  // The `engines` of TypeORM 1 exclude some Node.js versions that Quorate supports.
+  consumer = await Consumer.install(dependencies, { npm_config_engine_strict: "false" });
   const { code } = codeBlock("docs/operating/frameworks.md#database-transactions");
   await consumer.write("sample.ts", code);
   await consumer.write("swapped.ts", code.replace(/( +@WithLock\(.*\n)( +@Transactional\(.*\n)/, "$2$1"));
