@@ -1,4 +1,4 @@
-import { ConfigWatcher } from "@quorate/config";
+import { ConfigWatcher, restoreConfigVersion } from "@quorate/config";
 import { type Client, connect } from "@quorate/core";
 import { Queue, SharedValue } from "@quorate/sync";
 import { EmbeddedServer } from "@quorate/testing";
@@ -123,4 +123,16 @@ test.each([0, -1])("config set --version -1 writes nothing to a znode at version
   startAt(version);
   expect(await call(["config", "set", path, textOf(1), "--version", "-1"], server)).toMatchObject({ status: 2 });
   expect(await client.exists(path)).toMatchObject({ version });
+});
+
+test("set() checks the version that a recipe of an earlier release passes", async () => {
+  const options = { version: undefined, [Symbol.for("@quorate/storedVersion")]: 7 };
+  await expect(client.set(path, "{}", options)).rejects.toMatchObject({ code: "BAD_VERSION" });
+});
+
+test("restoreConfigVersion() returns false for a copy whose history has a negative version", async () => {
+  startAt(-5);
+  await quorate("config", "set", path, textOf(1));
+  startAt(0);
+  expect(await restoreConfigVersion(client, path)).toBe(false);
 });

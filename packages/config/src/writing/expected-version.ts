@@ -60,7 +60,7 @@ export function expectedVersion(
   const name = options.version === undefined ? "ifVersion" : "version";
   checkInteger(name, expected.version, { min: -(2 ** 31) }, context);
   // Only an mzxid distinguishes a znode whose version has wrapped to -1 from the default value.
-  if (expected.version === -1 && !expected.mzxid) throw invalidArgument(name, "that of a stored value", -1, context);
+  if (expected.version === -1 && !expected.mzxid) throw invalidArgument(name, "other than the default's", -1, context);
   if (ifVersion !== undefined && ifVersion !== expected.version) {
     throw new InvalidArgumentError(
       `version ${expected.version} conflicts with ifVersion ${describeValue(ifVersion)}`,
