@@ -17,7 +17,7 @@ type Level = keyof Logger;
 type Methods = Readonly<Record<string, ((...args: unknown[]) => unknown) | undefined>>;
 
 /** Identifies a warning that the command treats specially, so that its wording is free to change. */
-type WarningKind = "outage-ended" | "config-not-created";
+type WarningKind = "outage-ended" | "config-not-created" | "connection-breaking";
 type LineWriter = (line: string, about: { readonly error?: unknown; readonly kind?: WarningKind }) => void;
 
 const adapted = new WeakSet<object>();
@@ -59,10 +59,10 @@ export function lineLogger(write: LineWriter): Logger {
 }
 
 /** Logs a warning. Only a `lineLogger()` receives `kind`: in the details, it would appear in applications' logs. */
-export function warnWithKind(logger: Logger, kind: WarningKind, message: string): void {
+export function warnWithKind(logger: Logger, kind: WarningKind, message: string, ...details: [object?]): void {
   const write = lineWriters.get(logger);
-  if (write === undefined) logger.warn(message);
-  else safeLogger({ ...silentLogger, warn: (line) => write(line, { kind }) }).warn(message);
+  if (write === undefined) logger.warn(message, ...details);
+  else lineLogger((line) => write(line, { kind })).warn(message, ...details);
 }
 
 function adapt(logger: Methods, toArguments: (message: string, details?: object) => unknown[], info = "info"): Logger {

@@ -85,6 +85,8 @@ export async function withClient<T>(
   const logger = lineLogger((line, { error, kind }) => {
     // `config watch` accepts a configuration that does not exist yet.
     if (kind === "config-not-created") return;
+    // It explains why even a short command does not end.
+    if (kind === "connection-breaking" && !out.isJson) return out.warn(safeLine(line));
     // The error of the first connection does not name the server.
     if (!isOpen && !out.isJson && line.includes("rejected the login")) out.warn(safeLine(line));
     if (isOpen && !(error instanceof CommandError) && codeOf(error) !== "INVALID_ENTRY") out.log(line, kind);
