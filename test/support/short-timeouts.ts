@@ -8,6 +8,7 @@ const slowFiles = [
   "config/test/watcher/snapshot",
   "core/test/wire/outages",
   "inspector/test/inspection/diagnosis",
+  "quorate/test/cli/breaking-connection",
   "quorate/test/cli/connection",
   "quorate/test/commands/check",
   "quorate/test/commands/queue",
