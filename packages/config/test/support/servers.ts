@@ -3,10 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type Client, type ConnectOptions, connect } from "@quorate/core";
 import { EmbeddedServer } from "@quorate/testing";
-import { onTestFinished, vi } from "vitest";
-
-// These tests poll for conditions, and the machine may be busy.
-vi.setConfig({ testTimeout: 60_000 });
+import { onTestFinished } from "vitest";
 
 /** A server for one test, which must be left without sessions, watches and ephemeral znodes. */
 export async function startServer(): Promise<EmbeddedServer> {
