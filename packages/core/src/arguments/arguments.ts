@@ -67,7 +67,7 @@ type Fields = Readonly<Record<string, unknown>>;
 /**
  * The options that a call has already applied, for each options object with a `signal` or `timeoutMs`. Later calls
  * accept those options, for example `set()` after `create()` with an `acl`, or the client's methods inside a custom
- * recipe. A write condition is never recorded. ADR 0044 explains why no stateless rule can replace this.
+ * recipe. A write condition is never recorded. ADR 0006 explains why no stateless rule can replace this.
  */
 const usedOptions = new WeakMap<object, readonly string[]>();
 
