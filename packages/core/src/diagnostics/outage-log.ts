@@ -4,7 +4,7 @@ import { timers } from "../time/timers.ts";
 import { routine } from "./default-logger.ts";
 import { formatReason } from "./log-format.ts";
 import type { Logger } from "./logger.ts";
-import { warnWithKind } from "./logger-adapters.ts";
+import { type WarningKind, warnWithKind } from "./logger-adapters.ts";
 
 /** Failed attempts are routine for this long after a disconnect: a server restarts, or the ensemble elects a leader. */
 const routineMs = 2_000;
@@ -70,7 +70,7 @@ export class OutageLog {
 const recentWarnings = new WeakMap<Logger, readonly { at: number; message: string; reason: string }[]>();
 
 /** Logs a warning that every connection attempt may cause. Its repetitions within a minute go to `debug`. */
-export function warnPerAttempt(logger: Logger, message: string, details: object): void {
+export function warnPerAttempt(logger: Logger, message: string, details: object, kind?: WarningKind): void {
   const now = timers.performance.now();
   const recent = (recentWarnings.get(logger) ?? []).filter(({ at }) => now - at < summaryIntervalMs);
   const reasons = recent.filter((other) => other.message === message).map((other) => other.reason);
@@ -78,5 +78,6 @@ export function warnPerAttempt(logger: Logger, message: string, details: object)
   const isFull = reasons.length >= maxReasonsPerInterval || recent.length >= maxWarningsPerInterval;
   if (isFull || reasons.includes(reason)) return logger.debug(message, details);
   recentWarnings.set(logger, [...recent, { at: now, message, reason }]);
-  logger.warn(message, details);
+  if (kind === undefined) logger.warn(message, details);
+  else warnWithKind(logger, kind, message, details);
 }

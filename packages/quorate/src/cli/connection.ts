@@ -85,10 +85,10 @@ export async function withClient<T>(
   const logger = lineLogger((line, { error, kind }) => {
     // `config watch` accepts a configuration that does not exist yet.
     if (kind === "config-not-created") return;
-    // It explains why even a short command does not end.
-    if (kind === "connection-breaking" && !out.isJson) return out.warn(safeLine(line));
-    // The error of the first connection does not name the server.
-    if (!isOpen && !out.isJson && line.includes("rejected the login")) out.warn(safeLine(line));
+    // Each server's rejection is a separate warning, so the kind is not its key.
+    if (kind === "login-rejected" && isOpen) return out.log(line);
+    // One explains why even a short command does not end. The other names the server, which the error does not.
+    if ((kind === "connection-breaking" || kind === "login-rejected") && !out.isJson) return out.warn(safeLine(line));
     if (isOpen && !(error instanceof CommandError) && codeOf(error) !== "INVALID_ENTRY") out.log(line, kind);
   });
   const client = await (shell === undefined ? openClient(run, options, { logger, ...extra }) : shell.connected(run));

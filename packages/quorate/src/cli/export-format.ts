@@ -65,12 +65,6 @@ function checkNode(node: Partial<ExportedNode> | null, index: number): void {
   const isAcl =
     node?.acl === undefined || (Array.isArray(node.acl) && node.acl.every((entry) => typeof entry === "string"));
   if (!(isPath && isData && isEncoded && isAcl)) throw new UsageError(`node ${index} of the export is malformed`);
-  const dataBytes = Buffer.byteLength(node.data ?? "", node.encoding ?? "utf8");
-  // The base64 length includes line breaks, so allow some slack. The client enforces the exact limit.
-  if ((node.path ?? "").length + dataBytes > (node.encoding === undefined ? 1 : 1.1) * maxZnodeBytes) {
-    const name = JSON.stringify(node.path?.slice(0, 200));
-    throw new UsageError(`node ${index} of the export exceeds the size limit of ${maxZnodeBytes} bytes: ${name}`);
-  }
   if (node.encoding === "base64" && typeof node.data === "string" && !isBase64(node.data))
     throw new UsageError(`node ${index} of the export (${JSON.stringify(node.path)}): data is not base64`);
   for (const entry of node.acl ?? []) parseAclEntry(entry);
@@ -86,12 +80,13 @@ function isBase64(text: string): boolean {
   return Buffer.from(bare, "base64").toString("base64url") === urlSafe;
 }
 
-/** Describes a znode that exceeds the request size limit when `import` creates it at `path`. */
-export function sizeProblem(client: Client, path: string, node: ExportedNode): string | undefined {
-  const ids = (node.acl ?? ["world:anyone:cdrwa"]).map((entry) => entry.replace(/:(.*):\w*$/, "$1"));
+/** Describes a znode that exceeds the request size limit when `import` creates or updates it at `path`. */
+export function sizeProblem(client: Client, path: string, node: ExportedNode, isUpdate = false): string | undefined {
+  const ids = isUpdate ? [] : (node.acl ?? ["world:anyone:cdrwa"]).map((entry) => entry.replace(/:(.*):\w*$/, "$1"));
   const textBytes = Buffer.byteLength((chrootOf(client) ?? "") + path + ids.join(""));
-  // The header, three lengths and the mode; and two lengths and the permissions for each entry of the ACL.
-  const bytes = 24 + 12 * ids.length + textBytes + (dataOf(node)?.length ?? 0);
+  const data = node.encoding === "base64" ? node.data?.replace(/[\r\n]/g, "") : node.data;
+  // The header, two lengths, and the version or mode. An ACL adds its length, and three numbers for each entry.
+  const bytes = (isUpdate ? 20 : 24) + 12 * ids.length + textBytes + Buffer.byteLength(data ?? "", node.encoding);
   return bytes > maxZnodeBytes ? `${safeLine(path)} exceeds the request limit of ${maxZnodeBytes} bytes` : undefined;
 }
 

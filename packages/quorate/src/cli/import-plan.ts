@@ -54,8 +54,8 @@ export async function planImport(client: Client, tree: ExportedTree, options: Pl
     const verb = updates.length === 1 ? "exists" : "exist";
     throw conflict(`${listPaths(updates)} ${verb} with different data; use --overwrite or --skip`);
   }
-  for (const { path, node } of steps.filter(({ done }) => done === "created")) {
-    const problem = sizeProblem(client, path, node);
+  for (const { path, node, done } of steps.filter((step) => step.done === "created" || step.done === "updated")) {
+    const problem = sizeProblem(client, path, node, done === "updated");
     if (problem !== undefined) throw new UsageError(`${problem}; nothing was written`);
     if ((byPath.get(parentPath(path))?.stat?.ephemeralOwner ?? 0n) === 0n) continue;
     throw conflict(`cannot create ${safeLine(path)}, because its parent is ephemeral`);

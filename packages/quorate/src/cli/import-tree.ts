@@ -57,10 +57,10 @@ export async function importNodes(
     if (dryRun !== true) for (const level of levelsOf(writes)) await inBatches(level, attempt);
     if (failures.length > 0) throw failures[0];
     const created = steps.filter(({ done }) => done === "created").map(({ path }) => path);
-    const onServer = (path: string): string => (chrootOf(client) ?? "") + path;
+    const onServer = (path: string): string => (chrootOf(client) ?? "") + (path === "/" ? "" : path);
     const paths = steps.map(({ path }) => onServer(path));
     for (const hazard of importHazards(paths, created.map(onServer))) warn(safeLine(hazard));
-    await continueNumbering(client, created, options);
+    await continueNumbering(client, created, { ...options, onServer });
   } catch (cause) {
     const progress = describeProgress(written, unknown);
     // The error of an interrupted command is printed only if the outcome is unknown.
@@ -111,7 +111,7 @@ async function write(client: Client, step: ImportStep, signal: AbortSignal): Pro
   } else await client.set(path, data, { version: stat.version, signal });
 }
 
-type Options = Pick<ImportOptions, "dryRun" | "signal" | "warn">;
+type Options = Pick<ImportOptions, "dryRun" | "signal" | "warn"> & { readonly onServer: (path: string) => string };
 
 /** ZooKeeper cannot set a sequence counter; it only counts creates. Each step costs one create and one delete. */
 const maxSteps = 100_000;
@@ -126,7 +126,7 @@ const contenderName = /^_c_.*\d{10}$|__r?lock__\d{10}$/;
  * @param created the paths that the import has created, or would create
  */
 async function continueNumbering(client: Client, created: readonly string[], options: Options): Promise<void> {
-  const { dryRun, signal, warn } = options;
+  const { dryRun, signal, warn, onServer } = options;
   let isUnreachable = false;
   // All znodes are written by now, so a failure is only a warning.
   const attempt = async (step: () => Promise<boolean>): Promise<boolean> => {
@@ -144,11 +144,10 @@ async function continueNumbering(client: Client, created: readonly string[], opt
       `${safeLine(contender)} was ephemeral and is now persistent; delete such znodes, or they will hold their locks forever`,
     );
   }
-  const chroot = chrootOf(client) ?? "";
   for (const [parent, next] of nextSequenceNumbers(created)) {
     const isContinued =
       dryRun === true ? next <= maxSteps : await attempt(() => advanceCounter(client, parent, next, signal));
-    if (isContinued || kafkaNamesDirectory.test(parent === "/" ? chroot : chroot + parent)) continue;
+    if (isContinued || kafkaNamesDirectory.test(onServer(parent))) continue;
     warn(
       `the sequence counter of ${safeLine(parent)} restarts below ${next}: new sequential znodes will sort before imported ones, and may fail with NODE_EXISTS`,
     );

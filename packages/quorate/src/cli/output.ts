@@ -17,7 +17,7 @@ export class Output {
   readonly isJson: boolean;
   readonly isTerminal: boolean = isatty(process.stdout.fd);
   readonly colors: Colors;
-  readonly #isQuiet: boolean;
+  readonly isQuiet: boolean;
   readonly #progress: Progress | undefined;
   readonly #showsLog: boolean;
   /** The warnings of the last minute. */
@@ -27,7 +27,7 @@ export class Output {
 
   constructor({ json = false, quiet = false }: { json?: boolean; quiet?: boolean } = {}, isLongRunning = false) {
     this.isJson = json;
-    this.#isQuiet = quiet;
+    this.isQuiet = quiet;
     // With --json, programs parse stderr for errors, so show progress and the log only on a terminal.
     const isForPeople = !json || isatty(process.stderr.fd);
     this.#showsLog = isForPeople && isLongRunning;
@@ -81,7 +81,7 @@ export class Output {
 
   /** Prints an informational message to stderr, unless `--quiet` is set. */
   note(text: string): void {
-    if (!this.#isQuiet) this.#writeStderr(`${text}\n`);
+    if (!this.isQuiet) this.#writeStderr(`${text}\n`);
   }
 
   /** Prints a warning to stderr, even with `--quiet`. */

@@ -72,7 +72,7 @@ export function exportTree(): Command {
       const problem = sizeProblem(client, node.path === "" ? root : joinPath(root, node.path), node);
       if (problem !== undefined) out.warn(`${problem}, so 'quorate import' will reject this export`);
     }
-    const secured = options.acl === true || out.isJson ? undefined : await findProtected(client, kept, signal);
+    const secured = options.acl || out.isJson || out.isQuiet ? undefined : await findProtected(client, kept, signal);
     if (secured !== undefined)
       out.note(`the export has no ACLs, so a copy of ${safeLine(secured)} will not be protected; --acl keeps them`);
     const text = toJson({ format: exportFormat, root, nodes } satisfies ExportedTree, 2);

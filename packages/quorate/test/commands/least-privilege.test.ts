@@ -1,5 +1,5 @@
 import { ConfigWatcher } from "@quorate/config";
-import { type Client, digestAcl, Permission } from "@quorate/core";
+import { Client, digestAcl, Permission } from "@quorate/core";
 import type { EmbeddedServer } from "@quorate/testing";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { refusingPort } from "../../../../test/support/refusing-port.ts";
@@ -26,6 +26,7 @@ beforeEach(async () => {
 
 afterEach(() => {
   vi.unstubAllEnvs();
+  vi.restoreAllMocks();
 });
 
 function callAs(user: string, ...args: readonly string[]): Promise<Called> {
@@ -60,4 +61,22 @@ test("export --acl warns only if the server has hidden the password hashes", asy
     stderr: expect.stringMatching(/^the export has no ACLs.*\n$/),
   });
   expect(await callAs("admin", "export", "/config", "--acl")).toMatchObject({ status: 0, stderr: "" });
+});
+
+test.each(["--quiet", "--json"])("export %s reads no ACL for the note that it omits", async (flag) => {
+  const getAcl = vi.spyOn(Client.prototype, "getAcl");
+  expect(await callAs("reader", "export", "/config", flag)).toMatchObject({ status: 0, stderr: "" });
+  expect(getAcl).toHaveBeenCalledTimes(0);
+  await callAs("reader", "export", "/config");
+  expect(getAcl).toHaveBeenCalledTimes(1);
+});
+
+test.each(["--quiet", "--json"])("config set %s sends no request for the note that it omits", async (flag) => {
+  const exists = vi.spyOn(Client.prototype, "exists");
+  const countRequests = async (...args: string[]): Promise<number> => {
+    exists.mockClear();
+    expect(await callAs("admin", "config", "set", "/config", ...args)).toMatchObject({ status: 0 });
+    return exists.mock.calls.filter(([path]) => path === "/.history").length;
+  };
+  expect(await countRequests("3", flag)).toBe((await countRequests("4")) - 1);
 });

@@ -172,7 +172,7 @@ describe("a copy", () => {
 
   test("import names a znode above the size limit", async () => {
     const { status, stderr } = await importNodes({ path: "configs/model.bin", data: "x".repeat(1_100_000) });
-    expect([status, stderr]).toEqual([2, expect.stringContaining('"configs/model.bin"')]);
+    expect([status, stderr]).toEqual([2, expect.stringContaining("/copy/configs/model.bin exceeds")]);
   });
 });
 

@@ -20,6 +20,8 @@ export async function historyEffect(
 ): Promise<HistoryEffect> {
   const { client, out, signal } = run;
   const hazard = await historyHazardAt(client, path, text, { signal });
+  // Without a hazard, only a note depends on the next request.
+  if (hazard === undefined && (out.isJson || out.isQuiet)) return { hazard, report: () => {} };
   const directory = parentPath(historyPathOf(path));
   const isFirst = (await catchNoAuth(client.exists(directory, { signal }))) === undefined;
   const report: HistoryEffect["report"] = ({ version }) => {
@@ -31,10 +33,9 @@ export async function historyEffect(
       const { owner, harmfulPath } = hazard;
       const repair = safeLine(commandLine(command, ["delete", harmfulPath, "--recursive"]));
       out.warn(`the history can keep ${owner} from starting; with ${owner}, use 'quorate set', and run: ${repair}`);
-    } else if (isFirst && version !== 0 && !out.isJson) {
-      out.note(
-        `created ${safeLine(directory)}; if another program lists its parent, delete .history and use 'quorate set'`,
-      );
+    } else if (isFirst && version !== 0) {
+      const advice = "if another program lists its parent, delete .history and use 'quorate set'";
+      out.note(`created ${safeLine(directory)}; ${advice}`);
     }
   };
   return { hazard, report };

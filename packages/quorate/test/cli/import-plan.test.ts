@@ -1,0 +1,26 @@
+import { connect } from "@quorate/core";
+import { EmbeddedServer } from "@quorate/testing";
+import { expect, test } from "vitest";
+import { exportFormat } from "../../src/cli/export-format.ts";
+import { type ImportStep, planImport } from "../../src/cli/import-plan.ts";
+
+test.for([
+  { done: "created", maxBytes: 1_048_526 },
+  { done: "updated", maxBytes: 1_048_553 },
+])("planImport() accepts exactly the data with which a znode can be $done", async ({ done, maxBytes }, { signal }) => {
+  await using server = await EmbeddedServer.start();
+  await using client = await connect(server.connectString, { logger: false });
+  if (done === "updated") await client.create("/a");
+  const plan = (bytes: number): Promise<ImportStep[]> => {
+    const data = Buffer.alloc(bytes).toString("base64").replace(/.{76}/g, "$&\r\n");
+    const nodes = [{ path: "", data, encoding: "base64" }] as const;
+    return planImport(client, { format: exportFormat, root: "/a", nodes }, { overwrite: true, signal });
+  };
+  const write = (bytes: number): Promise<unknown> =>
+    done === "updated" ? client.set("/a", Buffer.alloc(bytes)) : client.create("/a", Buffer.alloc(bytes));
+
+  await expect(plan(maxBytes + 1)).rejects.toThrow("exceeds the request limit");
+  await expect(write(maxBytes + 1)).rejects.toMatchObject({ code: "TOO_LARGE" });
+  expect((await plan(maxBytes)).map((step) => step.done)).toEqual([done]);
+  await write(maxBytes);
+});
