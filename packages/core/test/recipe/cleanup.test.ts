@@ -6,7 +6,7 @@ import { clientForEach } from "../support/client-for-each.ts";
 import { errorLogForEach } from "../support/error-log.ts";
 
 const { logger, errors } = errorLogForEach();
-const opened = clientForEach({ logger });
+const opened = clientForEach({ logger, sessionTimeoutMs: 600_000 });
 
 describe("deleteOwnNode()", () => {
   beforeEach(() => void opened.driver.tree.create("/mine", 1, 1n));
@@ -42,6 +42,74 @@ describe("deleteOwnNode()", () => {
     expect(errors).toMatchObject([
       { message: expect.stringMatching("^failed to delete /mine: "), error: await failing },
     ]);
+  });
+});
+
+describe("30 s after a failed deleteOwnNode(), the session", () => {
+  const contender = "/_c_uuid-lock-0000000000";
+
+  /** Fails the delete of a znode whose create is the last write that the session has seen. */
+  async function failDelete(path: string, code: number = ErrorCode.NO_AUTH, ownerId = 1n): Promise<void> {
+    const { session, tree } = opened.driver;
+    tree.create(path, 1, ownerId);
+    const [stat] = await Promise.all([opened.client.exists(path), session.serve()]);
+    session.lastZxid = stat?.czxid;
+    const failing = rejection(deleteOwnNode(opened.client.session, path));
+    await vi.advanceTimersByTimeAsync(0);
+    await session.respondWithError(code);
+    await failing;
+  }
+
+  /** Serves the next retry. With `readError`, the server rejects its first read of the znode. */
+  async function serveRetry(readError?: number): Promise<void> {
+    const { session } = opened.driver;
+    await vi.advanceTimersByTimeAsync(30_000);
+    if (readError !== undefined) {
+      await session.serve(1);
+      await session.respondWithError(readError);
+      await vi.advanceTimersByTimeAsync(100);
+    }
+    await session.serve();
+  }
+
+  it.each([
+    ["deletes the znode if the delete was denied", ErrorCode.NO_AUTH, 1n, ["/"]],
+    ["keeps a znode that belongs to another session", ErrorCode.NO_AUTH, 9n, ["/", "/mine"]],
+    ["does not retry after another permanent error", ErrorCode.BAD_ARGUMENTS, 1n, ["/", "/mine"]],
+  ])("%s", async (_, code, ownerId, paths) => {
+    await failDelete("/mine", code, ownerId);
+    await serveRetry();
+    expect(opened.driver.tree.paths).toEqual(paths);
+  });
+
+  it("keeps another session's unreadable znode at the same path", async () => {
+    const { tree } = opened.driver;
+    await failDelete("/mine");
+    tree.delete("/mine");
+    tree.create("/mine", 1, 9n);
+    await serveRetry(ErrorCode.NO_AUTH);
+    expect(tree.paths).toEqual(["/", "/mine"]);
+  });
+
+  describe("on a server without getEphemerals", () => {
+    beforeEach(async () => {
+      await opened.driver.session.disconnect();
+      await opened.driver.session.connect({ serverVersion: "3.5" });
+    });
+
+    it("deletes an unreadable znode that has a unique name", async () => {
+      await failDelete(contender);
+      await serveRetry(ErrorCode.NO_AUTH);
+      expect(opened.driver.tree.paths).toEqual(["/"]);
+    });
+
+    it("keeps any other unreadable znode until a read proves its owner", async () => {
+      await failDelete("/mine");
+      await serveRetry(ErrorCode.NO_AUTH);
+      expect(opened.driver.tree.paths).toEqual(["/", "/mine"]);
+      await serveRetry();
+      expect(opened.driver.tree.paths).toEqual(["/"]);
+    });
   });
 });
 

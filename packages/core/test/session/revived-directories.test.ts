@@ -53,6 +53,11 @@ it.each<[string, number[], Scene]>([
   ["a write follows the last deletion", [5, 5], { pzxid: 11n }],
   ["the last write was the last that the session saw", [5, 5], { pzxid: 20n }],
   ["the last deletion is missing", [19, 19], { pzxid: 10n }],
+  [
+    "the last deletion is missing, although another directory is newer",
+    [19, 19],
+    { pzxid: 10n, responses: { "getChildren2 /d/13": intact } },
+  ],
   ["a write follows the disconnect", [5, 10], {}],
   ["a later write is in the same epoch", [5, 5], { base: epoch, pzxid: epoch + 21n }],
   ["a later write is in the next epoch", [5, 10], { base: epoch, pzxid: 2n * epoch }],

@@ -407,6 +407,47 @@ describe("without getEphemerals, the check after a reconnect", () => {
     expect([opened.session.log, opened.logs]).toEqual([["getChildren2 /d"], []]);
   });
 
+  /** A session that has released more directories than one step lists. The check is pausing before the revived znode. */
+  async function paused(): Promise<ConnectedCore> {
+    const opened = await connectCore(oldServer);
+    await release(opened, "/a");
+    for (let index = 0; index < 6; index++) {
+      opened.tree.create(`/${index}`);
+      await release(opened, `/${index}/lock`);
+    }
+    await check(opened, "/a");
+    expect(opened.tree.paths).toContain("/a");
+    return opened;
+  }
+
+  it.each<[string, (opened: ConnectedCore) => Promise<void>]>([
+    ["the session stays connected", async () => {}],
+    [
+      "a disconnect outlasts the pause",
+      async ({ session, reconnect }) => {
+        await session.disconnect();
+        await vi.advanceTimersByTimeAsync(5_000);
+        await reconnect();
+        await session.serve();
+      },
+    ],
+    [
+      "another release and a reconnect interrupt the pause",
+      async (opened) => {
+        await release(opened, "/5/other");
+        await check(opened);
+      },
+    ],
+  ])("deletes a revived znode of an older directory after a pause, without watches, if %s", async (_, happen) => {
+    const opened = await paused();
+    const requests = vi.spyOn(opened.session, "request");
+    await happen(opened);
+    await vi.advanceTimersByTimeAsync(5_000);
+    await opened.session.serve();
+    expect(opened.logs).toEqual([deletedLog("/a")]);
+    expect(requests).not.toHaveBeenCalledWith(expect.objectContaining({ watch: true }));
+  });
+
   it("finds the 1,000 paths that were released last", { timeout: 180_000 }, async () => {
     const opened = await connectCore(oldServer);
     await release(opened, "/again");
