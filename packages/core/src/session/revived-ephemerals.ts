@@ -72,28 +72,29 @@ async function checkRecentlyDeleted(session: ResumedSession, isCurrent: () => bo
     directories.set(directory, paths);
     paths.push(path);
   }
-  let remaining = [...directories.keys()];
+  let remaining = [...directories].map(([path, deleted]) => ({ path, deleted }));
   let history = remaining.length > directoriesPerStep ? await detectRestore(session) : "unknown";
-  const checkNext = async (count: number): Promise<void> => {
-    const next = remaining.splice(-count);
-    const found = await Promise.all(next.map((path) => findExisting(session, path, directories.get(path) ?? [])));
-    const existing = found.flatMap(({ paths }) => paths);
-    if (await deleteAmong(session, existing)) history = "restored";
-    // Any write between the last deletion and the disconnect shows that the servers have that deletion.
-    else if (history === "unknown" && found.some(({ pzxid }) => historyAt(session, pzxid) === "intact")) {
-      history = "intact";
-    }
-  };
-  await checkNext(directoriesPerStep);
+  history = await checkDirectories(session, remaining.splice(-directoriesPerStep), history);
   if (history !== "intact") remaining = await withoutMissing(session, remaining);
   while (history !== "intact" && remaining.length > 0) {
     if (history === "unknown") await pause(stepMs, session.signal);
     if (!isCurrent()) return;
-    await checkNext(history === "unknown" ? directoriesPerStep : remaining.length);
+    const count = history === "unknown" ? directoriesPerStep : remaining.length;
+    history = await checkDirectories(session, remaining.splice(-count), history);
   }
 }
 
 type History = "intact" | "restored" | "unknown";
+type Directory = { readonly path: string; readonly deleted: readonly string[] };
+
+async function checkDirectories(session: ResumedSession, batch: Directory[], history: History): Promise<History> {
+  const found = await Promise.all(batch.map((directory) => findExisting(session, directory)));
+  const existing = found.flatMap(({ paths }) => paths);
+  if (await deleteAmong(session, existing)) return "restored";
+  if (history !== "unknown") return history;
+  // Any write between the last deletion and the disconnect shows that the servers have that deletion.
+  return found.some(({ pzxid }) => historyAt(session, pzxid) === "intact") ? "intact" : "unknown";
+}
 
 /**
  * Determines whether the servers still have the session's last deletion, and therefore all earlier ones. The deletion
@@ -119,13 +120,13 @@ function historyAt({ ephemerals: { lastDeletion } }: ResumedSession, pzxid: bigi
 }
 
 /** The servers delete unused lock directories, so one listing above the last directory rules out most of them. */
-async function withoutMissing(session: ResumedSession, directories: string[]): Promise<string[]> {
-  const ancestor = await nearestAncestor(session, directories.at(-1) ?? "/");
+async function withoutMissing(session: ResumedSession, directories: Directory[]): Promise<Directory[]> {
+  const ancestor = await nearestAncestor(session, directories.at(-1)?.path ?? "/");
   if (ancestor === undefined || ancestor.stat.numChildren > maxListedChildren) return directories;
   const listed = await catchNoAuth(listSiblings(session, [ancestor.child]));
   if (listed === "unreadable") return directories;
   const existing = new Set(listed);
-  return directories.filter((directory) => {
+  return directories.filter(({ path: directory }) => {
     if (directory === ancestor.path || !isWithin(directory, ancestor.path)) return true;
     let child = directory;
     while (parentPath(child) !== ancestor.path) child = parentPath(child);
@@ -147,11 +148,10 @@ async function nearestAncestor(
   return undefined;
 }
 
-/** @param paths znodes of the directory. All may exist if the directory is unreadable. */
+/** The deleted znodes that exist again. All may exist if the directory is unreadable. */
 async function findExisting(
   session: ResumedSession,
-  directory: string,
-  paths: readonly string[],
+  { path: directory, deleted: paths }: Directory,
 ): Promise<{ readonly paths: readonly string[]; readonly pzxid?: bigint | undefined }> {
   const listed = await catchNoAuth(
     ignoreNoNode(session.request({ op: "getChildren2", path: directory, watch: false })),
