@@ -16,7 +16,7 @@ export interface Forms {
   readonly written: unknown;
   /** What the codec decodes from the data that the value replaces. */
   readonly stored: unknown;
-  /** For an update: values whose entries the callback has not added, such as the draft before the change. */
+  /** Values from before an update's change, such as its draft. A `set()` has none, so nothing counts as added. */
   readonly known?: readonly unknown[] | undefined;
 }
 
@@ -45,13 +45,11 @@ export function mayDropEntries(value: unknown): boolean {
 export function findDroppedEntries(value: unknown, { written, stored, known }: Forms): ValueIssue | undefined {
   if (!isObject(value) || !isObject(written)) return undefined;
   if (isPromise(value) && !("toJSON" in value) && isPlainObject(written) && !hasContent(written)) {
-    const isAdded = known?.some(isPromise) === false;
-    return isAdded || hasContent(stored) ? { path: [], message: promiseIssue } : undefined;
+    return isAddedPromise(known) || hasContent(stored) ? { path: [], message: promiseIssue } : undefined;
   }
   if (isCollection(value)) {
     if (value.size === 0 || hasContent(written) || !(isPlainObject(written) || isCollection(written))) return undefined;
-    const isAdded = known?.every((other) => !isCollection(other) || !isSubset(value, other)) === true;
-    return isAdded || hasContent(stored) ? { path: [], message: collectionIssue } : undefined;
+    return isAddedCollection(value, known) || hasContent(stored) ? { path: [], message: collectionIssue } : undefined;
   }
   // An item may have moved, so it is compared with the keys that have entries in any stored item.
   const items = Array.isArray(stored) && Array.isArray(value) ? stored.filter(isObject).filter(isPlainObject) : [];
@@ -63,6 +61,14 @@ export function findDroppedEntries(value: unknown, { written, stored, known }: F
     if (issue !== undefined) return { ...issue, path: [Array.isArray(value) ? Number(key) : key, ...issue.path] };
   }
   return undefined;
+}
+
+function isAddedPromise(known: Forms["known"]): boolean {
+  return known !== undefined && !known.some(isPromise);
+}
+
+function isAddedCollection(value: Collection, known: Forms["known"]): boolean {
+  return known !== undefined && !known.some((other) => isCollection(other) && isSubset(value, other));
 }
 
 function isCollection(value: unknown): value is Collection {
