@@ -64,7 +64,9 @@ describe.each(Object.entries(loads))("ConfigTree with a znode that is constantly
           async (options) => (await ConfigTree.open(client, "/c", options)).value,
         ),
       );
-      const timeout = { reason: { code: "TIMEOUT", message: expect.stringContaining("/c/busy") } };
+      const timeout = {
+        reason: { code: "TIMEOUT", op: "open", path: "/c", message: expect.stringContaining("/c/busy") },
+      };
       expect(results).toMatchObject([timeout, timeout, { value: { enabled: true } }, { value: { enabled: true } }]);
     }));
 
@@ -79,6 +81,14 @@ describe.each(Object.entries(loads))("ConfigTree with a znode that is constantly
       expect([world.now > 20_000, tree.stale]).toEqual([true, false]);
     }));
 });
+
+it("ConfigTree logs no warning for changes that are seconds apart", () =>
+  simulate({ seed: 1 }, async (world) => {
+    const { client, warnings, keepBusy } = await setUpTree(world, (one, index) => one.set("/c/busy", `${index}`));
+    await using tree = await ConfigTree.open(client, "/c");
+    await keepBusy(5_000, 3_000);
+    expect([tree.value["busy"], tree.stale, warnings]).toEqual([1, false, []]);
+  }));
 
 describe("ConfigTree during a rollout of 400 keys", () => {
   const keys = Array.from({ length: 400 }, (_, index) => `key${index}`);

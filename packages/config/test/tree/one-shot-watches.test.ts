@@ -38,10 +38,10 @@ async function advancing<Result>(promise: Promise<Result>): Promise<Result> {
   return await promise;
 }
 
-async function openTree(roots: string[]) {
+async function openTree(roots: string[], version: "3.5.10" | "3.9.6" = "3.5.10") {
   vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "performance"] });
   onTestFinished(() => void vi.useRealTimers());
-  const { server, open } = await ownServer({ version: "3.5.10" });
+  const { server, open } = await ownServer({ version });
   const writer = await advancing(open());
   const reader = await advancing(open({ driver: wireDriver({ transport: distant(server.transport) }) }));
   onTestFinished(async () => void (await advancing(Promise.all([writer.close(), reader.close()]))));
@@ -75,3 +75,23 @@ test.for([1, 2, 3])("ConfigTree with one-shot watches publishes during steady wr
   await Promise.all(writes);
   expect(tree.value).toMatchObject({ active: 1 });
 });
+
+test.for(["3.5.10", "3.9.6"] as const)(
+  "ConfigTree on %s never shows half of a transaction that arrives while it reads a later root",
+  async (version) => {
+    const { writer, tree } = await openTree(["/a", "/b"], version);
+    await advancing(writer.transaction().create("/b/other", "0").create("/b/size", "0").commit());
+    await advance(200);
+    const pairs: unknown[] = [];
+    tree.on("change", ({ value }) => pairs.push([value["active"], value["size"]]));
+    const writes: Promise<unknown>[] = [];
+    for (const path of ["/b/keys/k0", "/b/other"]) {
+      writes.push(writer.set(path, "1"));
+      await advance(15);
+    }
+    writes.push(writer.transaction().set("/b/size", "1").set("/a/active", "1").commit());
+    await advance(200);
+    await Promise.all(writes);
+    expect(pairs).toEqual([[1, 1]]);
+  },
+);

@@ -64,6 +64,19 @@ test("a tree warns of a lone YAML tag once for each version of a znode, in every
   expect(logged).toEqual([tagWarning("/base/db"), tagWarning("/canary/key", 1), tagWarning("/base/db", 3)]);
 });
 
+test("a tree warns of lone YAML tags in at most ten znodes", async () => {
+  for (let index = 0; index < 11; index++) await client.create(`/app/key${index}`, tagged, { parents: true });
+  await using _ = await ConfigTree.open(client, "/app", { codec: "yaml" });
+  expect(logged).toHaveLength(10);
+});
+
+test("open() warns of a lone YAML tag that makes the value fail validation", async () => {
+  await client.create("/app", tagged);
+  const options = { codec: "yaml", schema: z.object({ password: z.string().min(1) }) } as const;
+  await expect(ConfigWatcher.open(client, "/app", options)).rejects.toMatchObject({ code: "CONFIG_INVALID" });
+  expect(logged).toEqual([tagWarning("/app")]);
+});
+
 test.each([
   ["ConfigWatcher", (options: object) => ConfigWatcher.open(client, "/app/db", options)],
   ["ConfigTree", (options: object) => ConfigTree.open(client, "/app", options)],
