@@ -48,7 +48,8 @@ async function nodes(): Promise<{ name: string; id: string; czxid: bigint }[]> {
 
 async function next(terms: AsyncIterator<Term, void>): Promise<Term> {
   const { value, done } = await terms.next();
-  if (done === true) expect.fail("there was no further term");
+  // Not an assertion, because some tests leave a candidate waiting until its client closes.
+  if (done === true) throw new Error("there was no further term");
   return value;
 }
 

@@ -15,6 +15,7 @@ const slowFiles = [
   "sync/test/many-callers",
   "sync/test/queue/limits",
   "testing/test/embedded/vitest-fixture",
+  "tooling/swallowed-assertions",
   "tooling/tiers",
 ];
 

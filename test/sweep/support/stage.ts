@@ -1,6 +1,7 @@
 import type { Acl, Client, Session } from "@quorate/core";
 import { onAbort } from "@quorate/core/internal";
 import type { EmbeddedServer } from "@quorate/testing";
+import { failedAssertions } from "../../support/failed-assertions.ts";
 import { allowedCodes, type CallKind } from "./contract.ts";
 import type { Effect, Fault } from "./faults.ts";
 import type { LateWrite } from "./late-write.ts";
@@ -159,6 +160,8 @@ export class Stage {
   }
 
   #report(error: unknown): void {
+    // A failed assertion becomes a violation, which a restore or a stated limit can excuse.
+    failedAssertions.delete(error);
     if (!(error instanceof Interrupted || this.#isUndone)) this.#options.violations.push(describeError(error));
   }
 
@@ -200,6 +203,7 @@ export class Stage {
       return result;
     } catch (error) {
       if (error instanceof Interrupted) throw error;
+      failedAssertions.delete(error);
       const description = `${sourceOf(source)} rejects with ${describeError(error)}`;
       log(() => description);
       const allowed = this.#injected.flatMap(({ fault }) => allowedCodes(kind, fault.effect, variant, scenario));
