@@ -51,6 +51,21 @@ type Load<Value> = (
   readonly inner: CallOptions;
 }>;
 
+/** One call of `update()` or `edit()`. It runs the compare-and-set loop at most twice. */
+interface UpdateCall extends CallOptions {
+  readonly op: "update" | "edit";
+  readonly change: (draft: never) => unknown;
+  /** When `timeoutMs` ends, on the clock of `performance.now()`. */
+  readonly deadline: number;
+  /** The znode on which a first attempt failed to compute its change. Set by `#attemptUpdate()`. */
+  failedDraft?: { readonly node: Znode | undefined };
+  /**
+   * Whether a quorum sync covers all writes before this call; a history syncs when it loads. A check of each draft
+   * could starve while another client keeps writing.
+   */
+  hasSynced: boolean;
+}
+
 /** How long a failed change waits to learn whether its draft was out of date. */
 const maxRecheckMs = 1_000;
 
@@ -69,48 +84,51 @@ export class ConfigWriter<Value, Input> {
     this.#path = options.typed.path;
   }
 
-  update(
-    op: "update" | "edit",
-    change: (draft: never) => unknown,
-    options: CallOptions,
-  ): Promise<ConfigVersion<Value>> {
-    const { typed, untyped, syntax, history } = this.#options;
-    // `change()` rejects invalid options.
+  update(op: UpdateCall["op"], change: UpdateCall["change"], options: CallOptions): Promise<ConfigVersion<Value>> {
+    // `typed.change()` rejects invalid options.
     const { signal, timeoutMs } = options ?? {};
     const deadline = timers.performance.now() + (timeoutMs ?? Infinity);
-    const leftMs = (): number => Math.max(0, deadline - timers.performance.now());
-    let failedDraft: { readonly node: Znode | undefined } | undefined;
-    // One quorum sync covers all writes before this call. A check of each draft could starve beside a busy writer.
-    let hasSynced = history !== undefined;
-    const run = (limits: CallOptions): Promise<ConfigVersion<Value>> =>
-      this.#change(op, limits, (load) =>
-        typed.change(op, limits, async (attemptWrite, inner, conflicts) => {
-          // An outdated draft counts as a conflict, so that the cache is not used again.
-          const { node, write } = await load(attemptWrite, inner, failedDraft === undefined ? conflicts : 1);
-          const planning =
-            op === "edit" ? planEdit(typed, untyped, syntax, node, change) : planUpdate(typed, syntax, node, change);
-          const planned = await planning.catch((error: unknown) => {
-            if (conflicts === 0) failedDraft = { node };
-            throw error;
-          });
-          if (planned.kind === "write") {
-            // Before the write, which may be applied even if the call rejects.
-            if (planned.isGuess === true) this.#warnOfGuess();
-            return write(planned.written);
-          }
-          // Without a write, no version conflict reveals that the cached znode is out of date.
-          if (hasSynced || !(await this.#isOutdated(node, inner))) return planned;
-          hasSynced = true;
-          return undefined;
-        }),
-      );
-    // The check is outside the compare-and-set loop: in an outage, it must neither delay other calls nor replace the error.
-    return run(options).catch(async (error: unknown) => {
-      const limits = { signal, timeoutMs: Math.min(maxRecheckMs, leftMs() / 2) };
-      if (failedDraft === undefined || !(await this.#isOutdated(failedDraft.node, limits).catch(() => false)))
-        throw error;
-      return run({ signal, timeoutMs: timeoutMs && Math.ceil(leftMs()) });
+    const call = { op, change, signal, timeoutMs, deadline, hasSynced: this.#options.history !== undefined };
+    return this.#runUpdate(call, options).catch((error: unknown) => this.#rerunIfDraftWasOutdated(call, error));
+  }
+
+  #runUpdate(call: UpdateCall, limits: CallOptions): Promise<ConfigVersion<Value>> {
+    return this.#change(call.op, limits, (load) =>
+      this.#options.typed.change(call.op, limits, (...attempt) => this.#attemptUpdate(call, load, ...attempt)),
+    );
+  }
+
+  /** Resolves with undefined if the draft was out of date, so that the compare-and-set loop retries. */
+  async #attemptUpdate(call: UpdateCall, load: Load<Value>, send: Write, inner: CallOptions, conflicts: number) {
+    const { typed, untyped, syntax } = this.#options;
+    const { op, change } = call;
+    // An outdated draft counts as one conflict, so that the cache is not used again.
+    const { node, write } = await load(send, inner, call.failedDraft === undefined ? conflicts : 1);
+    const planning =
+      op === "edit" ? planEdit(typed, untyped, syntax, node, change) : planUpdate(typed, syntax, node, change);
+    const planned = await planning.catch((error: unknown) => {
+      if (conflicts === 0) call.failedDraft = { node };
+      throw error;
     });
+    if (planned.kind === "write") {
+      // Before the write, which may be applied even if the call rejects.
+      if (planned.isGuess === true) this.#warnOfGuess();
+      return write(planned.written);
+    }
+    // Without a write, no version conflict reveals that the cached znode is out of date.
+    if (call.hasSynced || !(await this.#isOutdated(node, inner))) return planned;
+    call.hasSynced = true;
+    return undefined;
+  }
+
+  /** Runs outside the compare-and-set loop: in an outage, the check must neither delay other calls nor replace `error`. */
+  async #rerunIfDraftWasOutdated(call: UpdateCall, error: unknown): Promise<ConfigVersion<Value>> {
+    const { signal, timeoutMs, deadline, failedDraft } = call;
+    const leftMs = (): number => Math.max(0, deadline - timers.performance.now());
+    const limits = { signal, timeoutMs: Math.min(maxRecheckMs, leftMs() / 2) };
+    if (failedDraft === undefined || !(await this.#isOutdated(failedDraft.node, limits).catch(() => false)))
+      throw error;
+    return this.#runUpdate(call, { signal, timeoutMs: timeoutMs && Math.ceil(leftMs()) });
   }
 
   /** The connected server may lag too, so this is a quorum read. */
