@@ -1,6 +1,6 @@
 import { type Client, connect, Permission } from "@quorate/core";
 import { EmbeddedServer } from "@quorate/testing";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { decodeInstance, entryWithEnabled, ServiceRegistry } from "../../src/index.ts";
 
@@ -38,6 +38,8 @@ test.each([false, true])("register() rejects a Dubbo application's name (springC
   await joinDubbo();
   await expect(registry.register({ ...own, springCloud })).rejects.toMatchObject({
     code: "INVALID_ARGUMENT",
+    op: "register",
+    path: ownPath,
     message: expect.stringContaining("/services/orders belongs to a Dubbo application"),
   });
   expect(await java.exists(ownPath)).toBeUndefined();
@@ -72,7 +74,11 @@ test("update() drains an instance with Dubbo's payload through its metadata, and
   await registration.update({ enabled: false });
   expect((await stored(ownPath)).payload.metadata).toEqual({ ...metadata, enabled: "false" });
   await registration.update({ enabled: true });
-  await expect(registration.update({ payload: {} })).rejects.toThrow("payload must keep Dubbo's @class");
+  await expect(registration.update({ payload: {} })).rejects.toMatchObject({
+    code: "INVALID_ARGUMENT",
+    op: "update",
+    message: expect.stringContaining("payload must keep Dubbo's @class"),
+  });
   expect((await stored(ownPath)).payload).toEqual(payload);
 });
 
@@ -97,4 +103,15 @@ test("a registration writes an entry that Dubbo skips if Dubbo joined before its
   await registration.update({ payload: { zone: "us" } });
   expect((await stored(ownPath)).payload).toMatchObject({ "@class": dubboClass, metadata: {} });
   expect(decodeInstance(ownPath, (await java.get(ownPath)).data).payload).toEqual({ zone: "us" });
+});
+
+test("register() rejects a Dubbo application's name if the session expires during the check", async () => {
+  await joinDubbo();
+  const { session } = client;
+  vi.spyOn(session, "get").mockImplementationOnce(((path: string) => {
+    server.expireSession(session.id);
+    return session.get(path);
+  }) as never);
+  await expect(registry.register(own)).rejects.toMatchObject({ code: "INVALID_ARGUMENT" });
+  expect(session.signal.aborted).toBe(true);
 });

@@ -174,3 +174,31 @@ test("update() with a disabled copy of registration.instance overrides an Enable
   await registration.update({ ...registration.instance, enabled: false });
   expect(await stored()).toMatchObject({ enabled: false });
 });
+
+test("a registration keeps a drain that sets only Spring Cloud's status in the metadata", async () => {
+  const { operator, registration, path, stored } = await start({
+    springCloud: true,
+    payload: { instance_status: "UP" },
+  });
+  const entry = Buffer.from((await operator.get(path())).data ?? []).toString();
+  await operator.set(path(), entry.replaceAll('"UP"', '"OUT_OF_SERVICE"'));
+  await registration.update({ port: 81 });
+  expect(await stored()).toMatchObject({ enabled: false, port: 81 });
+});
+
+test.for([
+  ["Spring Cloud", { instance_status: "DOWN" }, { instance_status: "UP" }],
+  ["Dubbo", { ...dubboPayload, metadata: { disabled: "true" } }, dubboPayload],
+] as const)(
+  "the application's own %s status in the metadata is not a drain after an operator's edit",
+  async ([kind, down, up]) => {
+    const { operator, registration, path, stored } = await start({
+      springCloud: kind === "Spring Cloud",
+      payload: down,
+    });
+    const entry = Buffer.from((await operator.get(path())).data ?? []).toString();
+    await operator.set(path(), entry.replace(orders.address, "10.0.0.2"));
+    await registration.update({ payload: up });
+    expect(await stored()).toMatchObject({ enabled: true });
+  },
+);

@@ -1,0 +1,41 @@
+import { Permission } from "@quorate/core";
+import { expect, test, vi } from "vitest";
+import { ownServer } from "../../../../test/support/own-server.ts";
+import { DubboRegistry } from "../../src/dubbo.ts";
+import { ServiceRegistry } from "../../src/index.ts";
+
+const orders = { name: "orders", address: "10.0.0.1", port: 80 };
+
+async function start() {
+  const error = vi.fn();
+  const client = await (await ownServer()).open({ logger: { debug() {}, info() {}, warn() {}, error } });
+  return { client, error };
+}
+
+test.for([
+  ["ServiceRegistry", ServiceRegistry],
+  ["DubboRegistry", DubboRegistry],
+] as const)("an instance of %s is disabled after drain(), and enabled is still validated", async ([, Registry]) => {
+  const { client } = await start();
+  await client.drain();
+  const registration = await new Registry(client).register(orders);
+  expect(registration.instance.enabled).toBe(false);
+  await registration.update({ enabled: true });
+  expect(registration.instance.enabled).toBe(false);
+  await expect(registration.update({ enabled: "yes" as never })).rejects.toMatchObject({ code: "INVALID_ARGUMENT" });
+});
+
+test("drain() logs an error with the path if the server rejects the write that disables an entry", async () => {
+  const { client, error } = await start();
+  const { path } = (await new ServiceRegistry(client).register(orders)).instance;
+  await client.setAcl(path, [{ perms: Permission.read, id: { scheme: "world", id: "anyone" } }]);
+  await client.drain();
+  expect(error.mock.calls).toMatchObject([[expect.stringContaining(path), { error: { code: "NO_AUTH" } }]]);
+});
+
+test("drain() logs no error if the registration is closed before its entry is disabled", async () => {
+  const { client, error } = await start();
+  const registration = await new ServiceRegistry(client).register(orders);
+  await Promise.all([client.drain(), registration.close()]);
+  expect(error).not.toHaveBeenCalled();
+});
