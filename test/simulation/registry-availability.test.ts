@@ -18,6 +18,8 @@ interface Stage {
   readonly ensemble: SimulatedEnsemble;
   readonly writer: Client;
   readonly registry: ServiceRegistry;
+  /** The details of each warning of the registry's client. */
+  readonly warnings: readonly unknown[];
   add(id: string, fields?: object): Promise<unknown>;
 }
 
@@ -33,10 +35,17 @@ function staged(ids: readonly string[], play: (stage: Stage) => Promise<void>): 
     const ensemble = world.ensemble({ members: 1 });
     const patient = { connectTimeoutMs: 120_000, operationTimeoutMs: 120_000 };
     await using writer = await connect(ensemble.connectString, patient);
-    await using client = await connect(ensemble.connectString, patient);
+    const warnings: unknown[] = [];
+    const logger = {
+      debug() {},
+      info() {},
+      error() {},
+      warn: (_: string, details?: unknown) => void warnings.push(details),
+    };
+    await using client = await connect(ensemble.connectString, { ...patient, logger });
     const add: Stage["add"] = (id, fields) => writer.create(pathOf(id), entryOf(id, fields), { parents: true });
     for (const id of ids) await add(id);
-    await play({ world, ensemble, writer, registry: new ServiceRegistry(client), add });
+    await play({ world, ensemble, writer, registry: new ServiceRegistry(client), warnings, add });
   });
 }
 
@@ -132,6 +141,104 @@ describe("discover() with keepLastMs", () => {
       await add("c");
       await world.run("1s");
       expect(stateOf(service)).toBe("server: a,b,c,new");
+    }));
+
+  test.each([
+    [
+      "forgets the oldest removed instance for a new one",
+      "delete a, delete b, add d, delete c, delete d",
+      "kept stale: b,c,d",
+    ],
+    [
+      "forgets no removed instance for one that returns",
+      "delete a, delete b, add b, delete b, delete c",
+      "kept stale: a,b,c",
+    ],
+    ["forgets no removed instance after an update", "delete a, update b, delete b, delete c", "kept stale: a,b,c"],
+    [
+      "forgets no removed instance for a disabled one",
+      "delete a, addDisabled d, delete b, delete c",
+      "kept stale: a,b,c,d",
+    ],
+    [
+      "does not extend a burst after an update",
+      "delete a, wait 2, update b, wait 2, delete b, delete c",
+      "kept stale: b,c",
+    ],
+    [
+      "does not extend a burst after an addition",
+      "delete a, wait 2, addDisabled d, wait 2, delete b, delete c",
+      "kept stale: b,c,d",
+    ],
+    ["keeps the instances if only a drained one remains", "drain c, delete a, delete b", "kept stale: a,b,c"],
+    ["keeps nothing if the last instance leaves after a drain", "delete a, delete b, drain c, delete c", "server: "],
+    [
+      "keeps nothing if one transaction drains and deletes the last instance",
+      "delete a, delete b, drainAndDelete c",
+      "server: ",
+    ],
+    [
+      "restarts the time of an instance that vanishes again",
+      "delete a, delete b, delete c, add a, wait 20, delete a, wait 15",
+      "kept stale: a",
+    ],
+  ])("%s", (_, steps, expected) =>
+    staged(["a", "b", "c"], async ({ world, writer, registry, add }) => {
+      const service = await registry.discover("orders", options);
+      const disabled = { enabled: false };
+      const actions: Record<string, (argument: string) => Promise<unknown>> = {
+        add,
+        addDisabled: (id) => add(id, disabled),
+        update: (id) => writer.set(pathOf(id), entryOf(id, { port: 2 })),
+        drain: (id) => writer.set(pathOf(id), entryOf(id, disabled)),
+        delete: (id) => writer.delete(pathOf(id)),
+        drainAndDelete: (id) => writer.transaction().set(pathOf(id), entryOf(id, disabled)).delete(pathOf(id)).commit(),
+        wait: (seconds) => world.run(Number(seconds) * 1_000),
+      };
+      for (const [name = "", argument = ""] of steps.split(", ").map((step) => step.split(" "))) {
+        await (actions[name] ?? expect.fail(`unknown action ${name}`))(argument);
+        await world.run("100ms");
+      }
+      expect(stateOf(service)).toBe(expected);
+    }),
+  );
+
+  test.each([
+    [
+      "recognizes a sequential instance under another path",
+      { serviceType: "DYNAMIC_SEQUENTIAL" },
+      "a2",
+      "kept stale: a,b",
+    ],
+    ["treats a non-sequential instance under another path as new", {}, "a2", "server: a"],
+    [
+      "treats an instance without a registration time as restarted",
+      { registrationTimeUTC: undefined },
+      "a",
+      "server: a",
+    ],
+  ])("%s", (_, fields, name, expected) =>
+    staged([], async ({ world, ensemble, registry, add }) => {
+      for (const id of ["a", "b"]) await add(id, fields);
+      const service = await registry.discover("orders", options);
+      ensemble.delete("/services");
+      await world.run("1s");
+      await add(name, { ...fields, id: "a" });
+      await world.run("1s");
+      expect(stateOf(service)).toBe(expected);
+    }),
+  );
+
+  test("warns once when it keeps instances, and once with the number that did not return", () =>
+    staged(["a", "b", "c"], async ({ world, ensemble, registry, warnings, add }) => {
+      await registry.discover("orders", options);
+      await registry.discover("orders");
+      ensemble.delete("/services");
+      await world.run("1s");
+      expect(warnings).toHaveLength(1);
+      await add("a");
+      await world.run("60s");
+      expect(warnings.slice(1)).toMatchObject([{ dropped: 2 }]);
     }));
 
   test("lists a sequential instance once after it has returned under another path", () =>

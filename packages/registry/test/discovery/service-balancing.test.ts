@@ -66,3 +66,43 @@ test.for([
   expect(picks).not.toContain("slow");
   expect(picks.filter((id) => id === "fast").length).toBeGreaterThan(1_800);
 });
+
+test.for([
+  ["ejects an instance and warns once by default", undefined, 1],
+  ["neither ejects nor warns with ejection: false", false, 0],
+] as const)("report() of five failures %s", async ([, ejection, ejected]) => {
+  const { open, warnings } = await ownServer();
+  const registry = new ServiceRegistry(await open());
+  for (const id of ["a", "b"]) await registry.register({ name: "orders", id, address: "h", port: 1 });
+  await using orders = await registry.discover("orders", { ejection });
+  for (const id of ["unregistered", "a"]) {
+    for (let call = 0; call < 5; call++) orders.report({ path: `/services/orders/${id}` }, "failure");
+  }
+  expect(new Set([orders.pick()?.id, orders.pick()?.id]).size).toBe(2 - ejected);
+  expect(warnings).toHaveLength(ejected);
+});
+
+test("pick() skips an ejected instance after an update, until the instance registers again", async () => {
+  const registry = await registryWith(["b"]);
+  const register = () => registry.register({ name: "orders", id: "a", address: "h", port: 1 });
+  const registration = await register();
+  await using orders = await registry.discover("orders", { ejection: { failures: 1, ejectionMs: 300_000 } });
+  const picked = () => new Set([orders.pick()?.id, orders.pick()?.id]);
+  orders.report({ path: "/services/orders/a" }, "failure");
+  await registration.update({ port: 2 });
+  await eventually(() => orders.instances.some(({ port }) => port === 2));
+  expect(picked()).toEqual(new Set(["b"]));
+  await registration.close();
+  await eventually(() => orders.instances.length === 1);
+  await register();
+  await orders.waitFor({ atLeast: 2 });
+  expect(picked()).toEqual(new Set(["a", "b"]));
+});
+
+test("resolve() of a picked instance leaves its call outstanding", async () => {
+  const registry = await registryWith(["a", "b"]);
+  await using orders = await registry.discover("orders", { strategy: leastLoaded() });
+  const busy = orders.pick({ filter: ({ id }) => id === "a" });
+  orders.resolve(busy);
+  for (let call = 0; call < 20; call++) expect(await orders.run(({ id }) => id)).toBe("b");
+});

@@ -1,6 +1,6 @@
 import { type Client, connect, Permission } from "@quorate/core";
 import { EmbeddedServer } from "@quorate/testing";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { DubboRegistry } from "../../src/dubbo.ts";
 import { entryWithEnabled } from "../../src/index.ts";
@@ -152,3 +152,19 @@ test("discover() by application rejects with NO_AUTH if an application is unread
   await java.setAcl("/services/orders", [{ perms: Permission.create, id: { scheme: "world", id: "anyone" } }]);
   await expect(dubbo.discover(greeter, { by: "application" })).rejects.toMatchObject({ code: "NO_AUTH" });
 });
+
+test.for([0, 60_000])(
+  "a view by application with keepLastMs %i ends with NO_AUTH if a new application is unreadable",
+  async (keepLastMs) => {
+    const logger = { debug() {}, info() {}, warn() {}, error: vi.fn() };
+    await using consumer = await connect(server.connectString, { logger });
+    await put(`/dubbo/mapping/${greeter}`, "");
+    await start("orders", "a");
+    await java.setAcl("/services/orders", [{ perms: Permission.create, id: { scheme: "world", id: "anyone" } }]);
+    await using service = await new DubboRegistry(consumer).discover(greeter, { by: "application", keepLastMs });
+    await java.set(`/dubbo/mapping/${greeter}`, "orders");
+    await expect(service.waitFor()).rejects.toMatchObject({ code: "NO_AUTH" });
+    expect([service.closed, service.stale]).toEqual([true, true]);
+    expect(logger.error.mock.calls).toMatchObject([[expect.any(String), { error: { code: "NO_AUTH" } }]]);
+  },
+);

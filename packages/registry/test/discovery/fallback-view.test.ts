@@ -1,0 +1,58 @@
+import type { CachedNode } from "@quorate/core";
+import { unknownStat } from "@quorate/core/internal";
+import { simulate } from "@quorate/testing/simulation";
+import { expect, test } from "vitest";
+import { DerivedCache } from "../../src/discovery/derived-cache.ts";
+import { FallbackView } from "../../src/discovery/fallback-view.ts";
+import { LastInstances } from "../../src/discovery/last-instances.ts";
+import { instance } from "../support/instances.ts";
+
+const nodeOf = (id: string, czxid = 1n): CachedNode => ({
+  path: `/orders/${id}`,
+  data: null,
+  stat: { ...unknownStat, czxid },
+});
+const lastInstances = (keepMs: number) => new LastInstances(keepMs, ({ path }) => instance(path));
+
+/** A view of the instances a and b. Its cache never settles, as under continuous changes. */
+function viewOf() {
+  let nodes = [nodeOf("a"), nodeOf("b")];
+  const cache = new DerivedCache(() => nodes);
+  cache.settled = () => new Promise(() => {});
+  cache.refresh();
+  const logger = { debug() {}, info() {}, warn() {}, error() {} };
+  const view = new FallbackView({ path: "/orders", last: lastInstances(60_000), snapshot: undefined, logger }, []);
+  void view.follow({ cache, release: () => cache.close() }, new AbortController().signal);
+  const setNodes = (next: CachedNode[]): void => {
+    nodes = next;
+    cache.refresh();
+  };
+  return { view, setNodes };
+}
+
+test.for([
+  ["applies a removal although its cache never settles", [nodeOf("a")], [nodeOf("a")]],
+  ["accepts an older znode, as after a restore", [nodeOf("a", 0n), nodeOf("b")], [nodeOf("a", 0n), nodeOf("b")]],
+  [
+    "keeps a vanished instance if the other was recreated in the same batch",
+    [nodeOf("a", 2n)],
+    [nodeOf("a", 2n), nodeOf("b")],
+  ],
+] as const)("FallbackView %s", ([, nodes, expected]) =>
+  simulate({ seed: 1 }, async (world) => {
+    const { view, setNodes } = viewOf();
+    setNodes([...nodes]);
+    await world.run("1s");
+    expect(Array.from(view.entries(), ([, node]) => node)).toEqual(expected);
+  }),
+);
+
+test("LastInstances stops keeping an instance that returned and left between two batches", () => {
+  const last = lastInstances(1_000);
+  const apply = (type: "added" | "removed", node: CachedNode) => last.apply([{ type, path: node.path, node }], 0);
+  apply("added", nodeOf("a"));
+  apply("removed", nodeOf("a"));
+  expect(last.expiresAt).toBe(1_000);
+  apply("removed", nodeOf("a", 2n));
+  expect(last.expiresAt).toBeUndefined();
+});
