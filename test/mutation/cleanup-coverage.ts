@@ -6,5 +6,7 @@ let testId = stryker?.currentTestId;
 Object.defineProperty(stryker ?? {}, "currentTestId", {
   configurable: true,
   get: () => testId,
-  set: (id: string | undefined) => (testId = id ?? testId),
+  set(id: string | undefined) {
+    testId = id ?? testId;
+  },
 });

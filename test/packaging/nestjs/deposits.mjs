@@ -14,8 +14,9 @@ const app = await NestFactory.createApplicationContext({ module: AccountsModule,
 const deposit = () => app.get(Accounts).deposit("alice", 1);
 
 let deposits = 0;
-createInterface({ input: process.stdin }).on("line", async () => {
+async function depositAndReport() {
   await (process.argv.includes("--in-transaction") ? runInTransaction(deposit) : deposit());
   console.log(`deposits: ${++deposits}`);
-});
+}
+createInterface({ input: process.stdin }).on("line", () => void depositAndReport());
 console.log("ready");

@@ -72,7 +72,7 @@ async function checkRecentlyDeleted(session: ResumedSession, isCurrent: () => bo
     directories.set(directory, paths);
     paths.push(path);
   }
-  let remaining = [...directories].map(([path, deleted]) => ({ path, deleted }));
+  let remaining: Directory[] = [...directories].map(([path, deleted]) => ({ path, deleted }));
   let history = remaining.length > directoriesPerStep ? await detectRestore(session) : "unknown";
   history = await checkDirectories(session, remaining.splice(-directoriesPerStep), history);
   if (history !== "intact") remaining = await withoutMissing(session, remaining);

@@ -76,7 +76,8 @@ describe("DoubleBarrier races between a read and the following write", () => {
     await quick.enter();
     const counted = await memberPathOf(other, "slow");
     isCounted.notify();
-    expect((await entering).path).toBe(counted);
+    await entering;
+    expect(await memberPathOf(other, "slow")).toBe(counted);
     const ending = { members: 2, lost: [], unknown: [] };
     expect(await Promise.all([slow.leave(), quick.leave()])).toEqual([ending, ending]);
   });
@@ -94,8 +95,8 @@ describe("DoubleBarrier races between a read and the following write", () => {
       counted = await memberPathOf(other, "a");
       await other.create(`${path}/ready`);
     });
-    await using stay = await member.enter();
-    expect(stay.path).toBe(counted);
+    await using _stay = await member.enter();
+    expect(await memberPathOf(other, "a")).toBe(counted);
     await other.delete(`${path}/second`);
   });
 
