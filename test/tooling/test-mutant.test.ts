@@ -9,6 +9,8 @@ interface Run {
   readonly timeoutMs: number;
   readonly isFirst: boolean;
   readonly hasRestarted: boolean;
+  /** Whether the test has run since the last restart. */
+  readonly isRepeated: boolean;
 }
 
 test.for<[Result["status"], string, (run: Run) => boolean | "timeout" | "error"]>([
@@ -25,23 +27,29 @@ test.for<[Result["status"], string, (run: Run) => boolean | "timeout" | "error"]
   ["survived", "the leftovers of another mutant fail a test", ({ hasRestarted }) => !hasRestarted],
   ["survived", "the leftovers of another mutant loop forever", ({ hasRestarted }) => !hasRestarted && "timeout"],
   ["survived", "the leftovers of another mutant throw", ({ hasRestarted }) => !hasRestarted && "error"],
+  ["survived", "a test passes only once in a thread", ({ id, isRepeated }) => id === "file#3" && isRepeated],
   ["timeout", "it loops forever", ({ isMutated }) => isMutated && "timeout"],
 ])("testMutant() reports a mutant as %s if %s", async ([status, , fails], { onTestFinished }) => {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
   let runs = 0;
   let hasRestarted = false;
+  const ran = new Set(tests);
   const runner: Runner = {
     async run(ids, options) {
       const isFirst = runs++ === 0;
       for (const id of ids) {
-        const failure = fails({ id, ...options, isFirst, hasRestarted });
+        const failure = fails({ id, ...options, isFirst, hasRestarted, isRepeated: ran.has(id) });
+        ran.add(id);
         if (failure !== false) return failure === true ? { status: "killed", killedBy: [id] } : { status: failure };
         vi.advanceTimersByTime(10_000);
       }
       return { status: "survived" };
     },
-    restart: async () => void (hasRestarted = true),
+    async restart() {
+      hasRestarted = true;
+      ran.clear();
+    },
   };
   expect(await testMutant(runner, tests)).toMatchObject({ status });
 });
