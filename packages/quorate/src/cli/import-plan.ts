@@ -49,16 +49,16 @@ export async function planImport(client: Client, tree: ExportedTree, options: Pl
   const byPath = new Map(steps.map((step) => [step.path, step]));
   skipStoredHistories(steps, byPath);
 
-  const updates = steps.filter(({ done }) => done === "updated");
-  if (updates.length > 0 && overwrite !== true) {
-    const verb = updates.length === 1 ? "exists" : "exist";
-    throw conflict(`${listPaths(updates)} ${verb} with different data; use --overwrite or --skip`);
-  }
   for (const { path, node, done } of steps.filter((step) => step.done === "created" || step.done === "updated")) {
     const problem = sizeProblem(client, path, node, done === "updated");
     if (problem !== undefined) throw new UsageError(`${problem}; nothing was written`);
     if ((byPath.get(parentPath(path))?.stat?.ephemeralOwner ?? 0n) === 0n) continue;
     throw conflict(`cannot create ${safeLine(path)}, because its parent is ephemeral`);
+  }
+  const updates = steps.filter(({ done }) => done === "updated");
+  if (updates.length > 0 && overwrite !== true) {
+    const verb = updates.length === 1 ? "exists" : "exist";
+    throw conflict(`${listPaths(updates)} ${verb} with different data; use --overwrite or --skip`);
   }
   await inBatches(updates, async (step) => {
     const head = historyPathOf(step.path);

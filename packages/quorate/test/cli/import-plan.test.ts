@@ -11,15 +11,16 @@ test.for([
   await using server = await EmbeddedServer.start();
   await using client = await connect(server.connectString, { logger: false });
   if (done === "updated") await client.create("/a");
-  const plan = (bytes: number): Promise<ImportStep[]> => {
+  const plan = (bytes: number, overwrite = true): Promise<ImportStep[]> => {
     const data = Buffer.alloc(bytes).toString("base64").replace(/.{76}/g, "$&\r\n");
     const nodes = [{ path: "", data, encoding: "base64" }] as const;
-    return planImport(client, { format: exportFormat, root: "/a", nodes }, { overwrite: true, signal });
+    return planImport(client, { format: exportFormat, root: "/a", nodes }, { overwrite, signal });
   };
   const write = (bytes: number): Promise<unknown> =>
     done === "updated" ? client.set("/a", Buffer.alloc(bytes)) : client.create("/a", Buffer.alloc(bytes));
 
   await expect(plan(maxBytes + 1)).rejects.toThrow("exceeds the request limit");
+  await expect(plan(maxBytes + 1, false)).rejects.toThrow("exceeds the request limit");
   await expect(write(maxBytes + 1)).rejects.toMatchObject({ code: "TOO_LARGE" });
   expect((await plan(maxBytes)).map((step) => step.done)).toEqual([done]);
   await write(maxBytes);
