@@ -43,13 +43,14 @@ export async function testMutant(runner, tests) {
       await runner.restart();
       result = await runner.run(batch, { isMutated: true, timeoutMs });
     }
-    if (result.status === "survived") {
-      remaining = remaining.slice(count);
-      continue;
+    if (result.status === "timeout" || result.status === "error") {
+      await runner.restart();
+      const control = await runner.run(batch, { isMutated: false, timeoutMs: longTimeoutMs });
+      if (control.status === "survived") return result;
     }
     if (result.status !== "killed") {
-      await runner.restart();
-      return result;
+      remaining = remaining.slice(count);
+      continue;
     }
     const [test = ""] = result.killedBy;
     if (await failsOnlyWithMutant(runner, test)) {

@@ -28,6 +28,7 @@ test.for<[Result["status"], string, (run: Run) => boolean | "timeout" | "error"]
   ["survived", "the leftovers of another mutant loop forever", ({ hasRestarted }) => !hasRestarted && "timeout"],
   ["survived", "the leftovers of another mutant throw", ({ hasRestarted }) => !hasRestarted && "error"],
   ["survived", "a test passes only once in a thread", ({ id, isRepeated }) => id === "file#3" && isRepeated],
+  ["survived", "a test exceeds the CPU limit without it too", ({ id }) => id === "file#3" && "timeout"],
   ["timeout", "it loops forever", ({ isMutated }) => isMutated && "timeout"],
 ])("testMutant() reports a mutant as %s if %s", async ([status, , fails], { onTestFinished }) => {
   vi.useFakeTimers();
