@@ -14,7 +14,7 @@ test.for([
   const plan = (bytes: number, overwrite = true): Promise<ImportStep[]> => {
     const data = Buffer.alloc(bytes).toString("base64").replace(/.{76}/g, "$&\r\n");
     const nodes = [{ path: "", data, encoding: "base64" }] as const;
-    return planImport(client, { format: exportFormat, root: "/a", nodes }, { overwrite, signal });
+    return planImport(client, { format: exportFormat, root: "/a", nodes }, { ...(overwrite && { overwrite }), signal });
   };
   const write = (bytes: number): Promise<unknown> =>
     done === "updated" ? client.set("/a", Buffer.alloc(bytes)) : client.create("/a", Buffer.alloc(bytes));
