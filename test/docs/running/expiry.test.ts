@@ -17,8 +17,12 @@ import { startBlock } from "./start-block.ts";
 const isLongRunning = ({ name, code }: CodeBlock): boolean =>
   scenes[name]?.isEndless === true || /for await|while \(|for \(;;|setInterval|SIG(TERM|INT)|\.listen\(/.test(code);
 
+/** It names signals, but only exports a function and opens no session. packaging/next.test.ts runs it in Next.js. */
+const nextShutdown = "docs/operating/frameworks.md#graceful-shutdown";
+
 const blocks = documents()
   .flatMap((document) => codeBlocks(document))
+  .filter(({ name }) => name !== nextShutdown)
   .filter((block) => isLongRunning(block) || block.name in expiries);
 const compiled = new CompiledBlocks(blocks);
 
