@@ -82,7 +82,7 @@ const timeoutRule = (value: unknown): string => `timeoutMs must be a number >= 0
 
 const openAcl = [{ perms: 31, id: { scheme: "world", id: "anyone" } }];
 const badArguments: readonly Bad[] = [
-  ...[-2, 1.5, Number.NaN, 2 ** 31, "1"].flatMap((version) => [
+  ...[-(2 ** 31) - 1, 1.5, Number.NaN, 2 ** 31, "1"].flatMap((version) => [
     bad(String(version), (zk) => zk.set("/a", "top-secret", { version: anything(version) })),
     bad(String(version), (zk) => zk.delete("/a", { version: anything(version) })),
     bad(String(version), (zk) => zk.delete("/a", { version: anything(version), recursive: true })),
