@@ -22,8 +22,12 @@ class App {
 }
 Module({ imports: [QuorateModule.forRoot({ servers, shutdownTimeoutMs: 120_000, sessionTimeoutMs: 40_000 })] })(App);
 
+// NestJS 10 warns if it needs over 10 ms to serialize a module, which happens on a busy machine.
+const warn = (message, context) => context === "ModuleTokenFactory" || console.error(message);
+const logger = { log() {}, warn, error: console.error };
+
 const platform = await import(`@nestjs/platform-${adapter.toLowerCase()}`);
-const app = await NestFactory.create(App, new platform[`${adapter}Adapter`](), { logger: ["warn", "error"] });
+const app = await NestFactory.create(App, new platform[`${adapter}Adapter`](), { logger });
 app
   .getHttpAdapter()
   .get("/", (_, reply) => void (reply.raw ?? reply).writeHead(200, { connection: "keep-alive" }).end());
