@@ -14,7 +14,7 @@ import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { ConfigFormat } from "./class-instances.ts";
 import { type CodecName, loadCodec } from "./codecs.ts";
 import { ConfigReader } from "./live/config-reader.ts";
-import { type ConfigEvents, type InvalidConfig, Listeners } from "./live/events.ts";
+import { type ConfigEvents, eventNames, type InvalidConfig, Listeners } from "./live/events.ts";
 import { LiveConfig } from "./live/live-config.ts";
 import { type Published } from "./live/state.ts";
 import { checkOpenOptions, type OpenOptions, treeOptions } from "./options.ts";
@@ -98,8 +98,8 @@ export class ConfigTree<Value = TreeValue> extends ConfigReader<Value, TreeOrigi
       before = version;
       if (changed !== undefined) events.emit("change", changed);
     });
-    for (const type of ["invalid", "missing", "unreadable", "snapshotError", "failed"] as const) {
-      live.events.on(type, (event) => events.emit(type, event as never));
+    for (const type of eventNames) {
+      if (type !== "change") live.events.on(type, (event) => events.emit(type, event as never));
     }
   }
 

@@ -24,7 +24,7 @@ export interface ConfigEvents<Version> {
   readonly failed: Error;
 }
 
-export const eventNames: readonly string[] = ["change", "invalid", "missing", "unreadable", "snapshotError", "failed"];
+export const eventNames = ["change", "invalid", "missing", "unreadable", "snapshotError", "failed"] as const;
 
 /** A change that was withheld from the application because it cannot be decoded or fails validation. */
 export interface InvalidConfig {
