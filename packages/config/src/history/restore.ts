@@ -27,6 +27,7 @@ export async function restoreConfigVersion(client: Client, path: string, options
     const data = node.data ?? new Uint8Array();
     const isNewest = isStoredIn(await read(joinPath(headPath, newest.entry)), data);
     const [from, to] = [node.stat.version, isNewest ? newest.version : newest.version + 1];
+    // Unsigned, because a version becomes negative after 2^31 writes.
     if (from >>> 0 >= to >>> 0) return true;
     const transaction = client.transaction();
     if (setAtVersion(transaction, path, data, { from, to }).version !== to) return false;

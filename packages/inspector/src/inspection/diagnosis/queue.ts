@@ -134,6 +134,7 @@ function backlogOf(path: string, { tree, nowMs, observed }: DiagnosisContext): B
  */
 function missedRetriesMs(tree: DiagnosisContext["tree"], directory: string): readonly number[] {
   const stat = tree.get(directory)?.stat;
+  // Unsigned, because a version becomes negative after 2^31 writes.
   if (stat === undefined || stat.version >>> 0 < 2 || stat.mzxid !== stat.pzxid) return [];
   return Array.from({ length: stat.numChildren - tree.children(directory).length }, () => Number(stat.mtime));
 }
