@@ -2,7 +2,7 @@ import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { beforeEach, describe, expect, test } from "vitest";
 import * as z from "zod";
-import { ConfigWatcher } from "../../src/index.ts";
+import { ConfigTree, ConfigWatcher } from "../../src/index.ts";
 import { temporaryDirectory } from "../support/servers.ts";
 import { type Fixture, readers, revokeRead, sessionTimeoutMs, withConfig } from "./fixture.ts";
 
@@ -84,6 +84,18 @@ describe.each(readers)("%s", (_name, open) => {
       expect(warnings).toEqual([expect.stringContaining("snapshot")]);
     }));
 });
+
+test("ConfigTree stays stale and keeps its age after an outage until its slowest layer has been read again", () =>
+  withConfig(async ({ client, ensemble, world }) => {
+    await client.create("/deep/a/b/c/d/key", "1", { parents: true });
+    await using config = await ConfigTree.open(client, ["/app", "/deep"]);
+    ensemble.stop(1);
+    await world.run(2_000);
+    ensemble.delete("/deep/a/b/c/d/key");
+    ensemble.start(1);
+    for (; config.stale; await world.run(1)) expect(config.ageMs).toBeGreaterThanOrEqual(2_000);
+    expect(config.value).not.toHaveProperty("a.b.c.d.key");
+  }));
 
 test("ConfigWatcher is not stale while it uses the default for a missing znode", () =>
   withConfig(async ({ client }) => {

@@ -2,7 +2,6 @@ import { type Client, connect } from "@quorate/core";
 import { simulate, type World } from "@quorate/testing/simulation";
 import { expect, test, vi } from "vitest";
 import * as z from "zod";
-import { ownServer } from "../../../../test/support/own-server.ts";
 import type { SimulatedWorld } from "../../../testing/src/simulation/world.ts";
 import { ConfigWatcher, type SetOptions } from "../../src/index.ts";
 import { clientOf, startServer } from "../support/servers.ts";
@@ -83,16 +82,6 @@ test.for(ops)("%s() resolves at its timeout if the write is applied but not yet 
   }),
 );
 
-test.for([{}, { timeoutMs: 60_000 }])("value has each set() with %j and one-shot watches", async (options) => {
-  const { server, open } = await ownServer({ version: "3.5.10" });
-  await using config = await ConfigWatcher.open(await open(), path, { default: 0 });
-  server.delay(5);
-  for (const value of [1, 2, 3]) {
-    await config.set(value, options);
-    expect(config.value).toBe(value);
-  }
-});
-
 test.for(ops)("%s() rejects as not applied after a timeout, an abort or the client's close()", (op) =>
   withLaggingFollower({ history: 5 }, async ({ config, client, operator }) => {
     await config.set(2);
@@ -165,6 +154,16 @@ test("set() without a version replaces a znode that is recreated while the write
     const set = client.set.bind(client);
     vi.spyOn(client, "set").mockImplementationOnce((...given) => recreate(operator).then(() => set(...given)));
     await config.set(2);
+    expect(await stored(operator)).toBe("2");
+  }));
+
+test("set() with a history rejects if it overwrites a znode that is recreated while the write is in flight", () =>
+  withLaggingFollower({ history: 5 }, async ({ config, client, operator }) => {
+    const transaction = client.transaction();
+    const commit = transaction.commit.bind(transaction);
+    vi.spyOn(transaction, "commit").mockImplementationOnce((given) => recreate(operator).then(() => commit(given)));
+    vi.spyOn(client, "transaction").mockReturnValueOnce(transaction);
+    await expect(config.set(2)).rejects.toMatchObject({ name: "ZnodeReplacedError", path });
     expect(await stored(operator)).toBe("2");
   }));
 

@@ -56,3 +56,12 @@ test("LastInstances stops keeping an instance that returned and left between two
   apply("removed", nodeOf("a", 2n));
   expect(last.expiresAt).toBeUndefined();
 });
+
+test("LastInstances does not keep an instance that was drained and removed in one batch", () => {
+  const [running, drained] = [nodeOf("a"), nodeOf("a")];
+  const last = new LastInstances(1_000, (node) => instance("a", { enabled: node !== drained }));
+  const { path } = running;
+  last.apply([{ type: "added", path, node: running }], 0);
+  expect([...last.apply([{ type: "removed", path, node: drained }], 0)]).toEqual([[path, undefined]]);
+  expect(last.expiresAt).toBeUndefined();
+});
