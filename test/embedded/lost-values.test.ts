@@ -1,18 +1,20 @@
 import { ConfigTree, ConfigWatcher } from "@quorate/config";
-import { connect } from "@quorate/core";
+import type { Client } from "@quorate/core";
 import { ServiceRegistry } from "@quorate/registry";
 import { Queue, SharedValue } from "@quorate/sync";
-import { EmbeddedServer } from "@quorate/testing";
-import { afterAll, describe, expect, test } from "vitest";
+import type { EmbeddedServer } from "@quorate/testing";
+import { beforeEach, describe, expect, test } from "vitest";
 import * as z from "zod";
 import { failureOf } from "../support/failures.ts";
+import { ownServer } from "../support/own-server.ts";
 
-const server = await EmbeddedServer.start();
-const client = await connect(server.connectString, { logger: false });
+let server: EmbeddedServer;
+let client: Client;
 
-afterAll(async () => {
-  await client.close();
-  await server.close();
+// The tests compare all znodes, and a queue deletes its marker 200 ms after a put. So they cannot share a server.
+beforeEach(async () => {
+  const own = await ownServer();
+  [server, client] = [own.server, await own.open({ logger: false })];
 });
 
 let count = 0;
