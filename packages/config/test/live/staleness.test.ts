@@ -115,6 +115,22 @@ describe("ConfigWatcher.open() with a snapshot", () => {
       expect(warnings).toEqual([]);
     }));
 
+  test("returns a watcher that does not fail if the client closes before a server has responded", () =>
+    withConfig(async ({ client, ensemble, world }) => {
+      await (await ConfigWatcher.open(client, "/app", { snapshotFile })).close();
+      ensemble.stop(1);
+      await world.run(1_000);
+      await using config = await ConfigWatcher.open(client, "/app", { snapshotFile });
+      const failures: Error[] = [];
+      config.on("failed", (error) => failures.push(error));
+      const values: unknown[] = [];
+      const watch = async () => {
+        for await (const { value } of config.watch()) values.push(value);
+      };
+      await Promise.all([watch(), client.close()]);
+      expect([values, failures]).toEqual([[{ size: 1 }], []]);
+    }));
+
   test("sets snapshotError if the snapshot fails validation", () =>
     withConfig(async ({ client }) => {
       await (await ConfigWatcher.open(client, "/app", { snapshotFile })).close();
