@@ -44,6 +44,13 @@ async function stored(client: Client): Promise<string> {
 const recreate = (client: Client) => client.transaction().delete(path).create(path, "50").commit();
 const fail = () => Promise.reject(new Error("no such tenant"));
 
+function beforeNextCommit(client: Client, action: () => Promise<unknown>): void {
+  const transaction = client.transaction();
+  const commit = transaction.commit.bind(transaction);
+  vi.spyOn(transaction, "commit").mockImplementationOnce((options) => action().then(() => commit(options)));
+  vi.spyOn(client, "transaction").mockReturnValueOnce(transaction);
+}
+
 /** Each call writes 1. `rollback()` needs an earlier write that has recorded version 0. */
 const writes = {
   set: (config: ConfigWatcher, options: SetOptions) => config.set(1, options),
@@ -159,13 +166,20 @@ test("set() without a version replaces a znode that is recreated while the write
 
 test("set() with a history rejects if it overwrites a znode that is recreated while the write is in flight", () =>
   withLaggingFollower({ history: 5 }, async ({ config, client, operator }) => {
-    const transaction = client.transaction();
-    const commit = transaction.commit.bind(transaction);
-    vi.spyOn(transaction, "commit").mockImplementationOnce((given) => recreate(operator).then(() => commit(given)));
-    vi.spyOn(client, "transaction").mockReturnValueOnce(transaction);
+    beforeNextCommit(client, () => recreate(operator));
     await expect(config.set(2)).rejects.toMatchObject({ name: "ZnodeReplacedError", path });
     expect(await stored(operator)).toBe("2");
   }));
+
+test.for(conditionalOps)("%s() with the current version succeeds after a conflict on only the history", (op) =>
+  withLaggingFollower({ history: 5 }, async ({ config, client, operator }) => {
+    const version = await config.set(2);
+    const head = "/.history/app";
+    beforeNextCommit(client, async () => operator.set(head, (await operator.get(head)).data));
+    await writes[op](config, { version });
+    expect(await stored(operator)).toBe("1");
+  }),
+);
 
 test.for(conditionalOps)("%s() rejects a version unless it identifies the znode's last write", (op) =>
   withLaggingFollower({ history: 5 }, async ({ config, operator }) => {
