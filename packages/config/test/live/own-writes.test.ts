@@ -43,12 +43,14 @@ test.each(["timeoutMs", "an abort", "close()", "an outage"])(
 
 test.each([
   [{}, {}],
-  [{}, { timeoutMs: 60_000 }],
+  [{ default: 0 }, {}],
+  [{ default: 0 }, { timeoutMs: 60_000 }],
   [{ history: 2 }, {}],
 ])("value has each set() with one-shot watches, the options %j and the limits %j", async (options, limits) => {
   const { server, open } = await ownServer({ version: "3.5.10" });
   const client = await open();
-  await client.create("/app", "0");
+  // With a default, the first `set()` creates the znode.
+  if (!("default" in options)) await client.create("/app", "0");
   await using config = await ConfigWatcher.open(client, "/app", options);
   server.delay(3);
   for (const value of [1, 2, 3]) {
