@@ -2,6 +2,7 @@ import { type Client, connect } from "@quorate/core";
 import { simulate, type World } from "@quorate/testing/simulation";
 import { expect, test, vi } from "vitest";
 import * as z from "zod";
+import { beforeNextCommit } from "../../../../test/support/before-next-commit.ts";
 import type { SimulatedWorld } from "../../../testing/src/simulation/world.ts";
 import { ConfigWatcher, type SetOptions } from "../../src/index.ts";
 import { clientOf, startServer } from "../support/servers.ts";
@@ -43,13 +44,6 @@ async function stored(client: Client): Promise<string> {
 
 const recreate = (client: Client) => client.transaction().delete(path).create(path, "50").commit();
 const fail = () => Promise.reject(new Error("no such tenant"));
-
-function beforeNextCommit(client: Client, action: () => Promise<unknown>): void {
-  const transaction = client.transaction();
-  const commit = transaction.commit.bind(transaction);
-  vi.spyOn(transaction, "commit").mockImplementationOnce((options) => action().then(() => commit(options)));
-  vi.spyOn(client, "transaction").mockReturnValueOnce(transaction);
-}
 
 /** Each call writes 1. `rollback()` needs an earlier write that has recorded version 0. */
 const writes = {

@@ -2,10 +2,10 @@ import { type Client, systemRandom } from "@quorate/core";
 import { Notifier } from "@quorate/core/internal";
 import { zookeeperTest } from "@quorate/testing/vitest";
 import { beforeEach, describe, expect, vi } from "vitest";
+import { beforeNextCommit } from "../../../../test/support/before-next-commit.ts";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { failureOf } from "../../../../test/support/failures.ts";
 import { DoubleBarrier } from "../../src/double-barrier/double-barrier.ts";
-import { beforeNextCommit } from "../support/meanwhile.ts";
 
 /** A leaked watch or ephemeral znode fails the test. */
 const test = zookeeperTest({ listen: false });

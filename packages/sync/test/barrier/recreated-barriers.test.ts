@@ -1,10 +1,10 @@
 import type { Client } from "@quorate/core";
 import { zookeeperTest } from "@quorate/testing/vitest";
 import { beforeEach, describe, expect, vi } from "vitest";
+import { beforeNextCommit } from "../../../../test/support/before-next-commit.ts";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { failureOf } from "../../../../test/support/failures.ts";
 import { Barrier, CountDownLatch, DoubleBarrier } from "../../src/index.ts";
-import { beforeNextCommit } from "../support/meanwhile.ts";
 
 const test = zookeeperTest({ listen: false });
 

@@ -1,10 +1,10 @@
 import { digestAcl } from "@quorate/core";
 import { describe, expect, test, vi } from "vitest";
+import { beforeNextCommit } from "../../../../test/support/before-next-commit.ts";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { failureOf } from "../../../../test/support/failures.ts";
 import { ownServer } from "../../../../test/support/own-server.ts";
 import { Queue, type QueueItem } from "../../src/index.ts";
-import { beforeNextCommit } from "../support/meanwhile.ts";
 import { drained, expectEmpty, taken } from "./support/taking.ts";
 
 const path = "/jobs";
