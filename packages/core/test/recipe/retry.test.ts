@@ -124,6 +124,15 @@ describe("retryAcrossSessions()", () => {
     expect(lookup.state).toBe("done");
   });
 
+  it("keeps retrying if each session has served an attempt before it ends, as when an expiry evicts a waiter", async () => {
+    const lookup = trackSettled(retryAcrossSessions(opened.client, undefined, (session) => session.exists("/none")));
+    for (const op of five("exists")) {
+      await opened.driver.session.serve(1);
+      await loseSessions([op]);
+    }
+    expect(lookup.state).toBe("pending");
+  });
+
   it("starts the attempt synchronously if the client is connected", () => {
     exists(new AbortController().signal);
     expect(opened.driver.session.log).toEqual(["exists /"]);
