@@ -105,6 +105,7 @@ export interface WriteLease extends Lease {
   /**
    * Atomically exchanges the write lock for a read lock, and releases this lease. Readers that were waiting only for
    * this writer proceed, and other writers keep waiting. The read lease has the same fencing token.
+   * Use it after `acquire()`: `run()` would reject with LeaseLostError, and would not release the read lease.
    *
    * @throws LeaseLostError, ServerError; the write lease is then unchanged
    */

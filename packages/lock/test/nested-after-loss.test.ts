@@ -1,6 +1,8 @@
+import { once } from "node:events";
 import { describe, expect, it, vi } from "vitest";
 import { rejection, trackSettled } from "../../../test/support/fake/turns.ts";
 import { Mutex } from "../src/mutex.ts";
+import { runAsOwner } from "../src/owner.ts";
 import { ReadWriteLock } from "../src/read-write-lock.ts";
 import { type Contender, serveAll } from "./support/contender.ts";
 import { withThreeContenders } from "./support/three-contenders.ts";
@@ -64,6 +66,46 @@ describe.each([
     expect([calls, await served(a.client.children("/l"))]).toEqual([0, []]);
   });
 
+  it.each([[[owner]], [["other", owner]]])("run() rejects after the loss inside runAsOwner() of %j", async (owners) => {
+    const { inner, outer } = locks();
+    const callback = vi.fn();
+    const nested = owners.reduceRight(
+      (call, next) => () => runAsOwner(next, call),
+      () => inner.run(callback),
+    );
+    const running = rejection(runAsOwner(owner, () => outer.run(({ signal }) => once(signal, "abort").then(nested))));
+    await serveAll(a);
+    await a.loseSession();
+    expect([await served(running), callback.mock.calls]).toMatchObject([{ code: "LEASE_LOST" }, []]);
+  });
+
+  it("run() rejects after the loss, even if a run() in between has released its lease", async () => {
+    const { inner, outer } = locks();
+    const callback = vi.fn();
+    const running = rejection(
+      outer.run(({ signal }) =>
+        outer.run(async (middle) => {
+          await middle.release();
+          await once(signal, "abort");
+          await inner.run(callback);
+        }),
+      ),
+    );
+    await serveAll(a);
+    await a.loseSession();
+    expect([await served(running), callback.mock.calls]).toMatchObject([{ code: "LEASE_LOST" }, []]);
+  });
+
+  it("acquire() inherits runTimeoutMs inside another runAsOwner() of the same owner", async () => {
+    const { inner, outer } = locks();
+    const callback = async (): Promise<void> => {
+      await using nested = await runAsOwner(owner, () => inner.acquire());
+      await once(nested.signal, "abort");
+    };
+    await expect(served(outer.run(callback, { owner, runTimeoutMs: 5 }))).rejects.toMatchObject({ code: "TIMEOUT" });
+    expect(await served(a.client.children("/l"))).toEqual([]);
+  });
+
   it("acquire() rejects after a reconnect, until the owner releases its lost lease", async () => {
     const { inner, outer } = locks();
     const lost = await served(outer.acquire({ owner }));
@@ -94,4 +136,29 @@ describe.each([
     await expect(served(running)).rejects.toMatchObject({ reason: "released" });
     expect(calls).toBe(1);
   });
+});
+
+it.each([
+  ["write", "acquire"],
+  ["write", "tryAcquire"],
+  ["read", "acquire"],
+  ["read", "tryAcquire"],
+] as const)("a nested %s.%s() that waits for a connection rejects when the session ends", async (mode, method) => {
+  const lock = new ReadWriteLock(a.client, "/l");
+  let proceed = (): void => {};
+  const running = rejection(
+    lock.write.run(async () => {
+      await new Promise<void>((resolve) => void (proceed = resolve));
+      await lock[mode][method]();
+    }),
+  );
+  await serveAll(a);
+  await a.session.disconnect();
+  proceed();
+  await serveAll(a);
+  await a.session.expire();
+  const message = expect.stringContaining("retry the outermost run()");
+  expect(await served(running)).toMatchObject({ code: "LEASE_LOST", reason: "session-ended", message });
+  await a.session.connect();
+  expect(a.session.open).toEqual([]);
 });

@@ -265,6 +265,8 @@ describe.each<[string, (client: Client) => Lock]>([
       error = await lock.acquire().catch((thrown: unknown) => thrown);
     });
     await advance(runTimeoutMs + 1);
+    expect(error, "a retry loop must yield to the event loop").toBeUndefined();
+    await advance(10);
     expect([error, holders()]).toMatchObject([lost, []]);
   });
 

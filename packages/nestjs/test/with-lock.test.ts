@@ -209,7 +209,9 @@ test("a session expiry aborts the lease, rejects the call and its nested calls, 
     const aborted = once(currentLease().signal, "abort");
     server.expireSession(contenders("/a")[0]!.sessionId);
     await aborted;
-    await locks.under("/a", nested);
+    const onNextTurn = vi.fn();
+    setTimeout(onNextTurn, 0);
+    await locks.under("/a", nested).finally(() => expect(onNextTurn, "a retry loop must yield").toHaveBeenCalled());
   });
   await expect(call).rejects.toBeInstanceOf(LeaseLostError);
   expect(nested).not.toHaveBeenCalled();

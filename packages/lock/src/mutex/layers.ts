@@ -2,7 +2,7 @@
  * The two interfaces at which optional features wrap the basic lock in mutex.ts. From the outside in:
  *
  * - {@link Acquirer}, across sessions: reentrancy, then hand-offs or the basic acquirer.
- * - {@link Attempt}, within one session: lock delay, then revocation, then `acquireLease()`.
+ * - {@link Attempt}, within one session: revocation, then lock delay, then `acquireLease()`.
  *
  * @module
  */
@@ -28,7 +28,7 @@ export type Acquirer = (
  */
 export type Attempt = (session: Session, options: AttemptOptions) => Promise<NodeLease | undefined>;
 
-export interface AttemptOptions extends Pick<AcquireOptions, "onRevoke"> {
+export interface AttemptOptions {
   readonly signal: AbortSignal | undefined;
   /** Whether to wait for earlier contenders. */
   readonly waits: boolean;

@@ -8,8 +8,6 @@ export interface NestedHoldOptions extends Pick<NodeLeaseOptions, "subject" | "r
   /** The wait queue for the new hold's mode. */
   readonly queue: WaitQueue;
   readonly data: string;
-  /** Called when the hold is released. */
-  readonly onRelease: () => void;
 }
 
 /**
@@ -20,7 +18,7 @@ export interface NestedHoldOptions extends Pick<NodeLeaseOptions, "subject" | "r
  * @throws LeaseLostError if the other hold was lost before the new znode was created
  */
 export async function createNestedHold(own: SessionHold, options: NestedHoldOptions): Promise<NodeLease> {
-  const { queue, data, onRelease, ...leaseOptions } = options;
+  const { queue, data, ...leaseOptions } = options;
   const { session, lease } = own;
   lease.assertHeld();
   const sequence = sequenceOf(lease.path);
@@ -48,10 +46,6 @@ export async function createNestedHold(own: SessionHold, options: NestedHoldOpti
     await remove();
     throw error;
   }
-  const release = (): Promise<void> => {
-    onRelease();
-    return remove();
-  };
   const { fencingToken } = lease;
-  return new NodeLease({ session, path, czxid: stat.czxid, fencingToken, release, ...leaseOptions });
+  return new NodeLease({ session, path, czxid: stat.czxid, fencingToken, release: remove, ...leaseOptions });
 }

@@ -11,7 +11,6 @@ export interface SessionHold {
 /** The holds on a read lock or a write lock, by owner. */
 export class OwnedHolds {
   readonly #holds = new Map<unknown, LinkedQueue<SessionHold>>();
-  readonly #byLease = new WeakMap<NodeLease, SessionHold>();
 
   /** Ignores a hold of an ended session, and one that only remains so that its callback can stop after `runTimeoutMs`. */
   of(owner: unknown): SessionHold | undefined {
@@ -27,16 +26,15 @@ export class OwnedHolds {
     const holds = this.#holds.get(owner) ?? new LinkedQueue();
     holds.add(hold);
     this.#holds.set(owner, holds);
-    this.#byLease.set(hold.lease, hold);
+    hold.lease.onceReleased(() => this.#remove(owner, hold));
     onceAborted(hold.lease.signal, () => {
-      if (!isLostWithZnode(hold.lease, hold.session)) this.remove(owner, hold.lease);
+      if (!isLostWithZnode(hold.lease, hold.session)) this.#remove(owner, hold);
     });
   }
 
-  remove(owner: unknown, lease: NodeLease): void {
+  #remove(owner: unknown, hold: SessionHold): void {
     const holds = this.#holds.get(owner);
-    const hold = this.#byLease.get(lease);
-    if (hold !== undefined) holds?.delete(hold);
+    holds?.delete(hold);
     if (holds?.size === 0) this.#holds.delete(owner);
   }
 }

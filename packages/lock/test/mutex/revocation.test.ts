@@ -1,3 +1,4 @@
+import type { Lease } from "@quorate/core";
 import { ErrorCode } from "@quorate/protocol";
 import { describe, expect, it, vi } from "vitest";
 import { rejection } from "../../../../test/support/fake/turns.ts";
@@ -40,6 +41,16 @@ describe("onRevoke", () => {
     await served(acquiring);
     expect(onRevoke).toHaveBeenCalledOnce();
     expect(a.session.log).toContain(`removeWatches ${holderPath()}`);
+  });
+
+  it("is called only after lockDelayMs for a request that arrives during that delay", async () => {
+    const onRevoke = vi.fn();
+    await served(b.client.create("/l/held"));
+    const acquiring = new Mutex(a.client, "/l", { lockDelayMs: 1_000 }).acquire({ onRevoke });
+    await serveAll(a);
+    expect([await revoke(), onRevoke.mock.calls]).toEqual([true, []]);
+    const lease = await served(acquiring, 1_000);
+    expect(onRevoke).toHaveBeenCalledExactlyOnceWith(lease);
   });
 
   it("is not called for a request that arrives during the release", async () => {
@@ -199,5 +210,34 @@ describe("revokeContender()", () => {
   ])("rejects the path %s with the options %j", async (path, options) => {
     const revoking = revokeContender(b.client, { path, fencingToken: 1n }, options);
     await expect(served(revoking)).rejects.toMatchObject({ code: "INVALID_ARGUMENT", op: "revoke" });
+  });
+});
+
+describe.each([undefined, 5])("a release in onRevoke of a reentrant mutex with handOffs: %s", (handOffs) => {
+  const options = { owner: "job", onRevoke: (lease: Lease) => lease.release() };
+  const released = { code: "LEASE_LOST", reason: "released" };
+
+  it("aborts the signals of the owner's other leases before it frees the lock", async () => {
+    const mutex = new Mutex(a.client, "/l", { reentrant: true, handOffs });
+    const acquire = (): Promise<Lease> => served(mutex.acquire(options));
+    const [first, ended, other] = [await acquire(), await acquire(), await acquire()];
+    await ended.release();
+    const onAbort = vi.fn(() => tree.children("/l").length);
+    other.signal.addEventListener("abort", onAbort);
+    await revoke();
+    expect(onAbort).toHaveReturnedWith(1);
+    expect(other.signal.reason).toMatchObject(released);
+    expect([first.signal.aborted, ended.signal.aborted, tree.children("/l")]).toEqual([false, false, []]);
+  });
+
+  it("makes a call reject that is nested in the holder's run()", async () => {
+    const mutex = new Mutex(a.client, "/l", { reentrant: true, handOffs });
+    const nested = vi.fn();
+    const callback = (): Promise<unknown> =>
+      new Promise((resolve) => setTimeout(resolve, 50)).then(() => mutex.run(nested));
+    const running = rejection(mutex.run(callback, options));
+    await serveAll(a);
+    await revoke();
+    expect([await served(running, 100), nested.mock.calls]).toMatchObject([released, []]);
   });
 });

@@ -1,3 +1,4 @@
+import { pause } from "../../async/abort.ts";
 import { LeaseLostError } from "../../errors/client-errors.ts";
 import type { Lease } from "./lease.ts";
 
@@ -15,3 +16,9 @@ export function leaseStatus(lease: Pick<Lease, "assertHeld">): "held" | "release
     return isRelease(error) ? "released" : "lost";
   }
 }
+
+/**
+ * If an owner has lost its lock, its next acquisition rejects without any I/O. Without this delay, a caller that retries
+ * in a loop would block the event loop, and with it the heartbeats and the task that must release the lost lease.
+ */
+export const pauseAfterLoss = (): Promise<void> => pause(10);
