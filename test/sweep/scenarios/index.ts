@@ -4,6 +4,7 @@ import { drainScenarios } from "./drain.ts";
 import { leaderScenarios } from "./leader.ts";
 import { livenessScenarios } from "./liveness.ts";
 import { lockScenarios } from "./lock.ts";
+import { nestedLockScenarios } from "./lock-nested.ts";
 import { queueScenarios } from "./queue.ts";
 import { registryScenarios } from "./registry.ts";
 import { scheduleScenarios } from "./schedule.ts";
@@ -12,6 +13,7 @@ import { syncScenarios } from "./sync.ts";
 
 export const scenarios: readonly Scenario[] = [
   ...lockScenarios,
+  ...nestedLockScenarios,
   ...leaderScenarios,
   ...shardsScenarios,
   ...livenessScenarios,
