@@ -230,6 +230,17 @@ describe.each([undefined, 5])("a release in onRevoke of a reentrant mutex with h
     expect([first.signal.aborted, ended.signal.aborted, tree.children("/l")]).toEqual([false, false, []]);
   });
 
+  it("makes a call from an abort listener acquire the lock again", async () => {
+    const mutex = new Mutex(a.client, "/l", { reentrant: true, handOffs });
+    await served(mutex.acquire(options));
+    const { signal, fencingToken } = await served(mutex.acquire(options));
+    const next = new Promise<Lease>((resolve) =>
+      signal.addEventListener("abort", () => resolve(mutex.acquire(options))),
+    );
+    await revoke();
+    expect((await served(next)).fencingToken).toBeGreaterThan(fencingToken);
+  });
+
   it("makes a call reject that is nested in the holder's run()", async () => {
     const mutex = new Mutex(a.client, "/l", { reentrant: true, handOffs });
     const nested = vi.fn();
