@@ -106,3 +106,20 @@ test("a custom codec may be asynchronous, and its errors are not exposed", async
 test.each(["\ufeff", "\ufeffa", "\ufeff\ufeffa"])("the text codec keeps the byte order mark of %j", (text) => {
   expect(codecOf("text", { op: "get", path: "/" }).decode(Buffer.from(text))).toBe(text);
 });
+
+describe("a custom codec that returns its input", () => {
+  const identity = codecOf({ decode: (data) => data, encode: (value) => value as Uint8Array }, context);
+
+  test("decode() receives a Buffer with its own memory", () => {
+    const stored = Buffer.from([1, 2]);
+    const value = (identity.decode(stored) as Buffer).fill(0);
+    expect([[...stored], Buffer.isBuffer(value), value.buffer.byteLength]).toEqual([[1, 2], true, 2]);
+  });
+
+  test("write() keeps its bytes if the caller changes the value afterwards", async () => {
+    const value = Uint8Array.of(1, 2);
+    const writing = new Format(identity).write(value);
+    value.fill(0);
+    expect(await writing).toMatchObject({ data: Uint8Array.of(1, 2) });
+  });
+});
