@@ -1,5 +1,5 @@
 import type { Operation, Stat, WatchEventType } from "@quorate/protocol";
-import { beforeEach, describe, expect, it } from "vitest";
+import { beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import { stat } from "../../../../test/support/fake/stat.ts";
 import { allCapabilities } from "../../src/driver/capabilities.ts";
 import type { Capability } from "../../src/driver/capability.ts";
@@ -259,6 +259,20 @@ describe("one-shot fallback in recursive mode", () => {
     expect(link.takeLog().at(-1)).toBe("getChildren2 /r/a watch");
     await link.answer(new NoAuthError(-102));
     await watch.ready;
+  });
+
+  it("survives an unreadable child, and reports it before its descendants once it is readable", async () => {
+    vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+    onTestFinished(() => void vi.useRealTimers());
+    await open("recursive", { "/r": root });
+    await dispatch("childrenChanged", "/r");
+    await respond(whole);
+    await link.answer(new NoAuthError(-102));
+    await respondToAll(whole);
+    expect(seen).toEqual([]);
+    await vi.advanceTimersByTimeAsync(30_000);
+    await respondToAll(whole);
+    expect(seen).toEqual(["created /r/a 2", "created /r/a/b 3"]);
   });
 
   it("emits no events for the znodes found in the initial traversal", async () => {
