@@ -159,3 +159,17 @@ describe("ConfigWatcher.open() with a snapshot", () => {
       expect(warnings).toEqual([expect.stringContaining("invalid"), expect.stringContaining("snapshot")]);
     }));
 });
+
+test("ConfigTree.ageMs includes the age of a layer from the snapshot, after each restart", () =>
+  withConfig(async ({ client, world }) => {
+    await client.create("/shared", '{"port":1}');
+    const open = () => ConfigTree.open(client, ["/shared", "/app"], { snapshotFile });
+    await (await open()).close();
+    await revokeRead(client);
+    for (const ageMs of [20_000, 40_000]) {
+      await world.run(20_000);
+      await using tree = await open();
+      expect(tree.value).toEqual({ port: 1, size: 1 });
+      expectAge(tree.ageMs, ageMs);
+    }
+  }));
