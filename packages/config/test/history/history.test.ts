@@ -203,3 +203,40 @@ test("rollback() with a version writes only over that version, and records what 
     { value: { n: 3 } },
   ]);
 });
+
+test.each(["billing", "1700000000"])(
+  "set() keeps the child %s of history.path, which is not an entry",
+  async (name) => {
+    await other.create(`/backups/${name}`, "only copy", { parents: true });
+    await using config = await open({ history: { keep: 2, path: "/backups" } });
+    for (let n = 1; n <= 3; n++) await config.set({ n });
+    const children = await other.children("/backups");
+    expect(children).toContain(name);
+    expect(children).toHaveLength(3);
+  },
+);
+
+test.each<[unknown, string | undefined]>([
+  [{ name: "bob" }, undefined],
+  [["bob"], undefined],
+  [{ toJSON: () => "bob" }, "bob"],
+])("set() keeps the history if author is %o", async (author, recorded) => {
+  await using config = await open({ author: author as string });
+  for (let n = 1; n <= 2; n++) await config.set({ n });
+  expect((await config.history()).map((kept) => kept.author)).toEqual([recorded, recorded, undefined]);
+});
+
+test("set() rejects and writes nothing if readers would reject the new index", async () => {
+  await using config = await open();
+  await config.set({ n: 1 });
+  await other.create(`${head}/9999999999`);
+  await expect(config.set({ n: 2 })).rejects.toMatchObject({ code: "INVALID_ARGUMENT" });
+  expect((await config.history()).map(({ value }) => value?.n)).toEqual([1, 0]);
+});
+
+test("rollback() is a no-op for a current version that was written without a history", async () => {
+  await using config = await open();
+  const { version, mzxid } = await other.set(path, '{"n": 1}');
+  for (const wanted of [version, mzxid, ...(await config.history())])
+    expect(await config.rollback(wanted)).toMatchObject({ version, mzxid, value: { n: 1 } });
+});
