@@ -32,6 +32,8 @@ export interface OpenOptions<Codecs extends CodecName | Codec> extends CallOptio
    * Each change replaces the file atomically. It is also used if the znode is invalid, missing or unreadable at
    * startup. It is used only for the paths and the codec that it was written for, and only if it passes the schema.
    * `snapshotError` reports a file that cannot be used or written.
+   *
+   * A write also replaces a symbolic link, so link or mount the file's directory instead.
    */
   readonly snapshotFile?: string | undefined;
   /**
@@ -53,7 +55,12 @@ export interface HistorySettings {
    * versions.
    */
   readonly keep: number | "stored";
-  /** The path of the history. Default `/config/.history/app` for `/config/app`. Required if the znode is `/`. */
+  /**
+   * The path of the history. Default `/config/.history/app` for `/config/app`. Required if the znode is `/`.
+   *
+   * Each configuration needs a path of its own, because a write replaces that znode's data with the history's index.
+   * At a custom path, a write deletes only children that the index lists, so the entries of a damaged index remain.
+   */
   readonly path?: string | undefined;
 }
 
@@ -62,10 +69,11 @@ const historyNames: OptionNames<HistorySettings> = defineOptions({ keep: true, p
 export interface WatcherOptions<Codecs extends CodecName | Codec = CodecName | Codec> extends OpenOptions<Codecs> {
   /**
    * How many versions to keep in a history next to the znode, or the full settings. Default: no history. If another
-   * program writes the znode without a history, the next write with a history records that version too.
+   * program writes the znode without a history, the next write with a history records that version too. That
+   * write sends three values, which together must fit into the servers' request size limit.
    */
   readonly history?: number | HistorySettings | undefined;
-  /** The author that the history records for this watcher's writes. */
+  /** The author that the history records for this watcher's writes. An object is not recorded. */
   readonly author?: string | undefined;
   /**
    * The ACL for a znode that this watcher creates, including missing parents. Default: the client's ACL. The history
