@@ -27,7 +27,7 @@ async function pause(): Promise<void> {
   await vi.advanceTimersByTimeAsync(100);
 }
 
-type Call = (operations: ZnodeOperations) => Promise<unknown>;
+type Call = (operations: ZnodeOperations, options?: CallOptions) => Promise<unknown>;
 
 const reads: [name: string, call: Call][] = [
   ["get", (client) => client.get("/a")],
@@ -49,9 +49,13 @@ const writes: [name: string, call: Call][] = [
 ];
 
 const checkedWrites: [name: string, call: Call][] = [
-  ["set", (client) => client.set("/a", "x", { version: 3 })],
-  ["delete", (client) => client.delete("/a", { version: 3 })],
-  ["setAcl", (client) => client.setAcl("/a", [{ perms: 1, id: { scheme: "world", id: "anyone" } }], { version: 3 })],
+  ["set", (client, options) => client.set("/a", "x", { ...options, version: 3 })],
+  ["delete", (client, options) => client.delete("/a", { ...options, version: 3 })],
+  [
+    "setAcl",
+    (client, options) =>
+      client.setAcl("/a", [{ perms: 1, id: { scheme: "world", id: "anyone" } }], { ...options, version: 3 }),
+  ],
 ];
 
 describe("a request", () => {
@@ -195,9 +199,9 @@ describe.each(writes)("the write %s", (op, call) => {
 
 describe.each(checkedWrites)("%s with a version", (op, call) => {
   /** Loses the response, and runs until the client checks the znode in the same session. */
-  async function loseResponse(): Promise<{ readonly result: Promise<unknown> }> {
+  async function loseResponse(options?: CallOptions): Promise<{ readonly result: Promise<unknown> }> {
     const { client, driver } = opened;
-    const result = call(client);
+    const result = call(client, options);
     result.catch(() => {});
     await driver.session.disconnect();
     await driver.session.connect();
@@ -227,6 +231,20 @@ describe.each(checkedWrites)("%s with a version", (op, call) => {
       else expect(await rejection(result)).toMatchObject({ code: "BAD_VERSION", op, path: "/a" });
     }
   });
+
+  it.each(["TIMEOUT", "ABORTED"])(
+    "is not retried if it rejects with %s during the check of the znode",
+    async (code) => {
+      const caller = new AbortController();
+      const { result } = await loseResponse({ signal: caller.signal, timeoutMs: 500 });
+      if (code === "ABORTED") caller.abort();
+      await vi.advanceTimersByTimeAsync(500);
+      expect(await rejection(result)).toMatchObject({ ...unknown, code });
+      await opened.driver.session.respond({ stat: untouched });
+      await pause();
+      expect(opened.driver.session.log).toHaveLength(3);
+    },
+  );
 
   it.each([
     ["has another version", { ...untouched, version: aversion, aversion: version }],
