@@ -139,7 +139,36 @@ describe("a protected create", () => {
     await driver.session.loseResponses();
     await driver.session.expire();
     await pause();
-    expect(await creating).toMatchObject({ code: "SESSION_EXPIRED", op: "sync" });
+    expect(await creating).toMatchObject({ code: "SESSION_EXPIRED", op: "sync", outcome: "unknown" });
+  });
+
+  it("on a session reports an unknown outcome if that session expires while the search is throttled", async () => {
+    await opened.client.close();
+    opened = await openClient({ retry: false });
+    const { client, driver } = opened;
+    const creating = rejection(client.session.create("/n-", null, { ...options, mode: "persistent-sequential" }));
+    await driver.session.loseResponses();
+    await driver.session.connect();
+    await driver.session.respondWithError(ErrorCode.THROTTLED_OP);
+    await driver.session.expire();
+    await pause();
+    expect(await creating).toMatchObject({ code: "SESSION_EXPIRED", outcome: "unknown" });
+  });
+
+  it.each([
+    ["client", "persistent-sequential", { code: "CONNECTION_LOSS", outcome: "unknown" }],
+    ["client", "ephemeral-sequential", { code: "CONNECTION_LOSS", outcome: "unknown" }],
+    ["session", "persistent-sequential", { code: "CONNECTION_LOSS", outcome: "unknown" }],
+    ["session", "ephemeral-sequential", { code: "NO_AUTH" }],
+  ] as const)("on a %s in mode %s rejects with %j if the search is denied", async (whose, mode, expected) => {
+    const { client, driver } = opened;
+    const operations = whose === "client" ? client : client.session;
+    const creating = rejection(operations.create("/l/n-", null, { ...options, mode }));
+    await driver.session.loseResponses();
+    await driver.session.connect();
+    await driver.session.serve(1);
+    await driver.session.respondWithError(ErrorCode.NO_AUTH);
+    expect(await creating).toMatchObject(expected);
   });
 
   it("on a client rejects with the original connection loss if it cannot determine the outcome", async () => {
