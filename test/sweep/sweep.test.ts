@@ -4,7 +4,7 @@ import { scenarios } from "./scenarios/index.ts";
 import { type Fault, type FaultName, faults } from "./support/faults.ts";
 import { changesZnodes } from "./support/late-write.ts";
 import { describeOperation } from "./support/link.ts";
-import { type Recovery, samplePairs } from "./support/pairs.ts";
+import { namedPairs, type Recovery, samplePairs } from "./support/pairs.ts";
 import { type CaseResult, type Injection, runCase } from "./support/run-case.ts";
 import type { Scenario } from "./support/scenario.ts";
 import { allFaults, lateWrites, type VariantName, variants } from "./support/variants.ts";
@@ -94,6 +94,7 @@ async function sweep(scenario: Scenario, variant: VariantName): Promise<string[]
   const pair = selectedPair();
   if (pair !== undefined) await run(...pair);
   if (onlyFault || onlyRequest || extent === "quick" || variant !== "default") return failures;
+  for (const named of namedPairs(recoveries, scenario)) await run(...named);
   for (const sampled of samplePairs(recoveries, extent === "full" ? 300 : 12)) await run(...sampled);
   return failures;
 }

@@ -1,4 +1,5 @@
 import type { Scenario } from "../support/scenario.ts";
+import { clientScenarios } from "./client.ts";
 import { configScenarios } from "./config.ts";
 import { drainScenarios } from "./drain.ts";
 import { leaderScenarios } from "./leader.ts";
@@ -12,6 +13,7 @@ import { shardsScenarios } from "./shards.ts";
 import { syncScenarios } from "./sync.ts";
 
 export const scenarios: readonly Scenario[] = [
+  ...clientScenarios,
   ...lockScenarios,
   ...nestedLockScenarios,
   ...leaderScenarios,

@@ -14,7 +14,7 @@ import type { Operation } from "@quorate/protocol";
 import { EmbeddedServer } from "@quorate/testing";
 import { vi } from "vitest";
 import { type Fault, type FaultName, type FaultTarget, faults } from "./faults.ts";
-import { LateWrite, type Moment } from "./late-write.ts";
+import { changesZnodes, LateWrite, type Moment } from "./late-write.ts";
 import { isStatedLimit } from "./late-write-limits.ts";
 import { describeOperation, Link, type Request } from "./link.ts";
 import { Neighbour } from "./neighbour.ts";
@@ -178,6 +178,9 @@ class Run implements Program {
       const { operation } = request;
       this.#lastRequestAt = performance.now();
       if (variant.hasIdentities === true) this.#checkAcl(operation, acl);
+      if (scenario.writesOnlyDuringCalls === true && stage.pending.size === 0 && changesZnodes(operation)) {
+        this.violations.push(`${describeOperation(operation)} is sent after its call has settled`);
+      }
       for (const action of lasting) action(request);
       if (!isFirstRound) return;
       stage.lateWrite?.beforeRequest(operation);

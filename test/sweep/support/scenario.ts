@@ -9,6 +9,10 @@ export interface Scenario {
   readonly unsupported?: readonly VariantName[];
   /** The faults that apply to the scenario. Default: all. */
   readonly suffers?: (fault: FaultName) => boolean;
+  /** The pairs of faults that run at every request, in addition to the sample. */
+  readonly pairs?: readonly `${FaultName}+${FaultName}`[];
+  /** Whether its calls have no background work, so that the client may send a write only while a call is pending. */
+  readonly writesOnlyDuringCalls?: boolean;
   /** Whether the scenario passes `acl` to its recipes. With two identities, the clients then use `creatorAcl`. */
   readonly hasAcl?: boolean;
   /** Whether the client under test holds a lease while the other client waits for it, so that a partition matters. */
@@ -35,6 +39,9 @@ export interface Scenario {
    */
   readonly start: (scene: Scene) => (round: number) => Promise<unknown>;
 }
+
+/** The result of `applied` for a write that is not atomic, and has stopped halfway. */
+export const partlyApplied = 0.5;
 
 /** A call of the client under test. */
 export type Call<T> = (options: { readonly signal: AbortSignal }) => T;

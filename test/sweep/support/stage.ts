@@ -5,7 +5,7 @@ import { failedAssertions } from "../../support/failed-assertions.ts";
 import { allowedCodes, type CallKind } from "./contract.ts";
 import type { Effect, Fault } from "./faults.ts";
 import type { LateWrite } from "./late-write.ts";
-import type { Call, Held, Scenario, Scene } from "./scenario.ts";
+import { type Call, type Held, partlyApplied, type Scenario, type Scene } from "./scenario.ts";
 import type { Variant } from "./variants.ts";
 import { poll, sleep } from "./virtual-time.ts";
 
@@ -236,7 +236,9 @@ export class Stage {
       await this.faultsOver();
       await sleep(3_000);
       const { outcome } = error.cause as { readonly outcome?: string };
-      await check(`rejects with ${codeOf(error.cause)} and outcome ${outcome}`, outcome === "unknown" ? [0, 1] : [0]);
+      const expected = outcome === "unknown" ? [0, 1] : [0];
+      if (outcome !== "not-applied") expected.push(partlyApplied);
+      await check(`rejects with ${codeOf(error.cause)} and outcome ${outcome}`, expected);
       throw error;
     });
     await check("resolves", [1]);
