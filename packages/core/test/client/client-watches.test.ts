@@ -55,3 +55,16 @@ it("watch() and cache() reject an invalid path, and fail on a closed client", as
   expect(await rejection(client.cache("/a"))).toMatchObject({ code: "CLOSED" });
   expect(driver.session.log).toEqual([]);
 });
+
+it("watch() uses inherited options", async () => {
+  const { client, driver } = await openClient();
+  const stop = new AbortController();
+  const watch = client.watch("/a", Object.create({ signal: stop.signal, mode: "recursive" }));
+  await driver.session.respond({ err: 0 });
+  await driver.session.fireWatch("created", "/a/b");
+  const events = watch[Symbol.asyncIterator]();
+  expect((await events.next()).value).toMatchObject({ path: "/a/b" });
+  stop.abort();
+  expect((await events.next()).done).toBe(true);
+  await client.close();
+});
