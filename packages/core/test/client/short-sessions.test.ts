@@ -1,4 +1,5 @@
-import { expect, it, vi } from "vitest";
+import { expect, it, onTestFinished, vi } from "vitest";
+import { openClient } from "../../../../test/support/fake/open-client.ts";
 import { connect } from "../../src/client/connect.ts";
 import { retryAcrossSessions } from "../../src/recipe/retry.ts";
 import { wireDriver } from "../../src/wire/wire-driver.ts";
@@ -40,4 +41,20 @@ it("the client backs off if its sessions keep ending early", async () => {
   }
   expect(opened.logger.warn.mock.calls.join()).toContain("6 sessions in a row ended early");
   expect((await client.whenConnected()).connected).toBe(true);
+});
+
+it("the client retries with a backoff if the driver throws for a later session", async () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const { client, driver } = await openClient();
+  const open = vi.spyOn(driver, "open").mockImplementation(() => {
+    throw new Error("too many open files");
+  });
+  await driver.session.expire();
+  expect(open.mock.calls.length).toBeLessThan(10);
+  open.mockRestore();
+  await vi.runOnlyPendingTimersAsync();
+  await driver.session.connect();
+  expect(client.state).toBe("connected");
+  await client.close();
 });
