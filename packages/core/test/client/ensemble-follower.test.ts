@@ -60,7 +60,7 @@ function follow(float: () => number = () => 0, rejections = 0, overrides: object
       moves.push(list.map(formatServer));
       if (list.length === 1 && --rejections < 0) core.info = { server: list[0] ?? expect.fail("no server") };
     },
-    runWhenIdle: async (action: () => void) => action(),
+    runWhenIdle: async (action: () => void, _signal: AbortSignal) => action(),
     whenConnected: async () => {},
   };
   const notifier = new Notifier();
@@ -93,7 +93,7 @@ function follow(float: () => number = () => 0, rejections = 0, overrides: object
     executorOf: ({ server }: { server: ServerAddress }) => executorAt(server.host),
   };
   void new EnsembleFollower(following as unknown as EnsembleFollowerHost).run(controller.signal);
-  return { servers, moves, learned: () => servers.learned.map(formatServer) };
+  return { core, servers, moves, learned: () => servers.learned.map(formatServer) };
 }
 
 function change(responses: Responses): void {
@@ -184,4 +184,24 @@ it.each([
   for (const server of ["given", "zk1"]) reachable.set(server, { config: `${member(1)};0.0.0.0:2281`, pzxid: 7n });
   const { learned } = follow(() => 0, 0, { tls });
   await eventually(() => expect(learned()).toEqual([address]));
+});
+
+it.each([
+  ["moves once, to the newest member", [2, 3], [["zk3:2181"]]],
+  ["does not move to a member that has left", [1], []],
+])("followEnsemble discovers members while the client is busy, and then %s", async (_, last, expected) => {
+  for (const server of ["given", "zk1", "zk2", "zk3"]) reachable.set(server, ours(1));
+  const { core, learned, moves } = follow();
+  const waiting = new Set<() => void>();
+  core.runWhenIdle = (action, signal) =>
+    new Promise(() => {
+      waiting.add(action);
+      onAbort(signal, () => waiting.delete(action));
+    });
+  for (const ids of [[1], [1, 2], [1, 2, 3], last]) {
+    change(ours(...ids));
+    await eventually(() => expect(learned()).toEqual(ids.map((id) => `zk${id}:2181`)));
+  }
+  for (const action of waiting) action();
+  expect(moves.filter((list) => !list.includes("given:2181"))).toEqual(expected);
 });
