@@ -1,8 +1,9 @@
 import { once } from "node:events";
 import { type AddressInfo, createServer, type Socket } from "node:net";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import type { ServerAddress } from "../../src/driver/driver.ts";
 import { fourLetterWord } from "../../src/transport/four-letter-word.ts";
+import { netTransport } from "../../src/transport/net-transport.ts";
 
 const timeoutMs = 30_000;
 
@@ -46,4 +47,38 @@ test("fourLetterWord() rejects a response larger than 64 MiB", async () => {
   await expect(fourLetterWord("dump", { server, timeoutMs })).rejects.toThrow(
     "the response to dump exceeds 67108864 bytes",
   );
+});
+
+/** Gives the next name these addresses. Connections to `::1` are refused without opening a socket. */
+function resolveTo(...addresses: string[]) {
+  onTestFinished(() => void vi.restoreAllMocks());
+  vi.spyOn(netTransport, "resolve").mockResolvedValueOnce(addresses);
+  const connect = netTransport.connect.bind(netTransport);
+  return vi.spyOn(netTransport, "connect").mockImplementation((target, events) => {
+    if (target.address !== "::1") return connect(target, events);
+    queueMicrotask(() => events.close(Object.assign(new Error("refused"), { syscall: "connect" })));
+    return { destroy() {} } as ReturnType<typeof connect>;
+  });
+}
+
+test("fourLetterWord() tries the other address family if the first address refuses the connection", async () => {
+  const server = await listen((socket) => socket.end("imok"));
+  resolveTo("::1", "127.0.0.1");
+  expect(await fourLetterWord("ruok", { server, timeoutMs })).toBe("imok");
+});
+
+test.each([
+  ["::1", "127.0.0.1"],
+  ["127.0.0.1", "::1"],
+])("fourLetterWord() reports the error of the address that has a server, among %s and %s", async (...addresses) => {
+  const server = await listen((socket) => socket.end());
+  resolveTo(...addresses);
+  await expect(fourLetterWord("ruok", { server, timeoutMs })).rejects.toThrow(/closed/);
+});
+
+test("fourLetterWord() tries no other address after a timeout", async () => {
+  const server = await listen(() => {});
+  const connect = resolveTo("127.0.0.1", "::1");
+  await expect(fourLetterWord("ruok", { server, timeoutMs: 20 })).rejects.toThrow("no response");
+  expect(connect).toHaveBeenCalledOnce();
 });
