@@ -33,6 +33,13 @@ describe.each(["a kept node", "a group member"])("set() of %s", (kind) => {
     expect([await stored(), node.data]).toEqual(["v0", "v0"]);
   });
 
+  test("reports an unknown outcome and writes if its signal has already aborted", async () => {
+    const { node, stored } = await start();
+    const setting = node.set("v1", { signal: AbortSignal.abort() });
+    await expect(setting).rejects.toMatchObject({ code: "ABORTED", outcome: "unknown" });
+    await eventually(async () => expect(await stored()).toBe("v1"));
+  });
+
   test("resolves if the data of a later call is stored in its place", async () => {
     const { node, stored } = await start();
     expect(await outcomesOf(node.set(tooLarge), node.set("v2"))).toEqual(["resolved", "resolved"]);
