@@ -2,7 +2,7 @@ import type { Stat } from "@quorate/protocol";
 import type { Data } from "../../arguments/arguments.ts";
 import { unknownStat } from "../../cache/cached-node.ts";
 import { isPermanentError, isTransientError } from "../../errors/classify.ts";
-import { ConnectionLossError } from "../../errors/client-errors.ts";
+import { ConnectionLossError, TooLargeError } from "../../errors/client-errors.ts";
 import { hasUnknownOutcome } from "../../errors/outcome.ts";
 import {
   BadVersionError,
@@ -151,13 +151,18 @@ async function replace(
       await session.delete(path, { version: stat.version, ...writeOptions });
       return false;
     }
-    const swap = session.transaction().delete(path, { version: stat.version }).create(path, data, options);
+    const swap = () => session.transaction().delete(path, { version: stat.version }).create(path, data, options);
     // The server checks versions but not czxids. A write or delete that the predecessor has in flight must not match
     // the new znode.
-    if (stat.version === 0 && !ownership.isOfOwnSession(stat)) swap.set(path, data);
+    const needsWrite = stat.version === 0 && !ownership.isOfOwnSession(stat);
     // Even after a response, only the next read identifies the new znode.
     ownership.unconfirmed(data);
-    await swap.commit(writeOptions);
+    await (needsWrite ? swap().set(path, data) : swap()).commit(writeOptions).catch((error: unknown) => {
+      // The new znode's ACL may forbid that write, or the data may not fit twice. If a late delete then removes the
+      // znode, the keeper recreates it.
+      if (!needsWrite || !(error instanceof NoAuthError || error instanceof TooLargeError)) throw error;
+      return swap().commit(unlessAborted(signal));
+    });
     return true;
   } catch (error) {
     if (!needsRetry(error)) throw error;
