@@ -21,6 +21,11 @@ export function attempted<T>(run: () => Promise<T>): Promise<T> {
   }
 }
 
+/** Like `Promise.all()`, but rejects only after all branches have settled, so that none outlives the call. */
+export function awaitAll<T>(branches: readonly Promise<T>[]): Promise<T[]> {
+  return Promise.allSettled(branches).then(() => Promise.all(branches));
+}
+
 const settled = Promise.resolve();
 
 /**

@@ -1,5 +1,5 @@
 import type { Client } from "@quorate/core";
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { ownServer } from "../../../../test/support/own-server.ts";
 import { Queue } from "../../src/index.ts";
 import { putLegacy } from "./support/stored-items.ts";
@@ -37,6 +37,45 @@ describe.for([
       expect([await queue.failed.list(), (await client.exists(`${path}/details`))?.numChildren ?? 0]).toEqual([[], 0]);
     },
   );
+
+  test("changes nothing after it has rejected because of one item", async () => {
+    const { open, server } = await ownServer();
+    const client = await open();
+    const queue = await withDeadLetters(client);
+    const names = await client.children(`${path}/failed`);
+    names.sort((a, b) => a.slice(-10).localeCompare(b.slice(-10)));
+    const item = (index: number): string => `${path}/failed/${names[index]}`;
+    // An item with a child cannot be deleted.
+    await client.create(`${item(2)}/child`);
+    if (method === "retryAll") {
+      // Large items take several transactions.
+      for (const index of [3, 4]) await client.set(item(index), "x".repeat(600_000));
+    } else {
+      // If an item is gone, the others are deleted one by one. Each missing record then takes another request.
+      await client.delete(`${path}/details`, { recursive: true });
+      vi.spyOn(client, "transaction").mockImplementationOnce(() => {
+        void client.delete(item(1));
+        return client.transaction();
+      });
+    }
+    await expect(queue.failed[method]()).rejects.toMatchObject({ code: "NOT_EMPTY" });
+    const before = JSON.stringify(server.snapshot());
+    for (let trips = 0; trips < 10; trips++) await client.exists(path);
+    expect(JSON.stringify(server.snapshot()) === before).toBe(true);
+  });
+
+  test("reports an unknown outcome if the client closes after the first batch", async () => {
+    const client = await (await ownServer()).open();
+    const queue = await withDeadLetters(client);
+    const [step, callsPerBatch] = method === "retryAll" ? (["get", 64] as const) : (["transaction", 1] as const);
+    const original = client[step].bind(client) as (...args: unknown[]) => never;
+    let calls = 0;
+    vi.spyOn(client, step).mockImplementation((...args: unknown[]) => {
+      if (calls++ === callsPerBatch) void client.close();
+      return original(...args);
+    });
+    await expect(queue.failed[method]()).rejects.toMatchObject({ code: "CLOSED", outcome: "unknown" });
+  });
 
   test("handles each item once among concurrent operators", async () => {
     const { open } = await ownServer();
