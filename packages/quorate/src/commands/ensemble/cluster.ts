@@ -1,4 +1,4 @@
-import { hex } from "@quorate/core/internal";
+import { awaitAll, hex } from "@quorate/core/internal";
 import type { LocalCluster, LocalClusterMemberStatus } from "@quorate/testing";
 import { type Command, Option } from "commander";
 import { CommandError, ExitStatus } from "../../cli/exit-status.ts";
@@ -43,7 +43,7 @@ export async function startMembers(
   timeoutMs: number,
 ): Promise<void> {
   try {
-    await Promise.all(ids.map((id) => ensemble.start(id)));
+    await awaitAll(ids.map((id) => ensemble.start(id)));
     await ensemble.ready({ timeoutMs, signal });
   } catch (error) {
     const [what = "", ...log] = error instanceof Error ? error.message.split("\n") : [];

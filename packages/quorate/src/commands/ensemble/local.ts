@@ -1,3 +1,4 @@
+import { awaitAll } from "@quorate/core/internal";
 import type { LocalCluster } from "@quorate/testing";
 import { type Command, Option } from "commander";
 import { type CommandText, plainCommand, setAction } from "../../cli/command.ts";
@@ -161,7 +162,7 @@ export function stop(): Command {
       ],
     },
     async (_run, ensemble, ids) => {
-      await Promise.all(ids.map((id) => ensemble.stop(id)));
+      await awaitAll(ids.map((id) => ensemble.stop(id)));
     },
   );
 }
@@ -181,7 +182,7 @@ export function restart(): Command {
     async (run, ensemble, ids, { timeout }) => {
       for (const together of restartBatches(await ensemble.status(), ids)) {
         run.signal.throwIfAborted();
-        await Promise.all(together.map((id) => ensemble.stop(id)));
+        await awaitAll(together.map((id) => ensemble.stop(id)));
         await startMembers(run, ensemble, together, timeout);
         for (const id of together) run.out.note(`member ${id} restarted`);
       }

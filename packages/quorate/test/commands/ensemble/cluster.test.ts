@@ -1,6 +1,6 @@
 import type { LocalClusterMemberStatus } from "@quorate/testing";
 import { expect, test } from "vitest";
-import { restartBatches, viewOfMembers } from "../../../src/commands/ensemble/cluster.ts";
+import { restartBatches, startMembers, viewOfMembers } from "../../../src/commands/ensemble/cluster.ts";
 
 function member(
   id: number,
@@ -32,4 +32,15 @@ test("a rolling restart starts with the members that are down and ends with the 
   expect(restartBatches(members, [1, 2, 3, 4])).toEqual([[4], [1], [3], [2]]);
   expect(restartBatches([...members, member(5, "unreachable")], [1, 2, 4, 5])).toEqual([[4, 5], [1], [2]]);
   expect(restartBatches(members, [2])).toEqual([[2]]);
+});
+
+test("startMembers() rejects only after the other members have started, so that a cleanup finds them", async () => {
+  const started: number[] = [];
+  const start = async (id: number): Promise<void> => {
+    if (id === 1) throw new Error("the port is in use");
+    await new Promise(setImmediate);
+    started.push(id);
+  };
+  await expect(startMembers({ out: {} } as never, { start } as never, [1, 2, 3], 1)).rejects.toThrow("in use");
+  expect(started).toEqual([2, 3]);
 });
