@@ -13,17 +13,26 @@ export abstract class QuorateError extends Error {
   abstract readonly code: string;
   /** Whether retrying the same call may succeed. */
   readonly retryable: boolean;
-  /** The znode path of the operation, as the caller passed it. */
+  /**
+   * The znode path of the operation, as the caller passed it. The query of an encoded URL, as in the name of a Dubbo
+   * provider, may contain a token. The message omits such a query, and this property is then not enumerable, so that
+   * loggers skip it.
+   */
   readonly path: string | undefined;
   /** The operation that failed, such as `"create"`. */
   readonly op: string | undefined;
 
   constructor(message: string, details: QuorateErrorDetails = {}) {
-    super(message, details.cause === undefined ? undefined : { cause: details.cause });
+    super(
+      typeof message === "string" ? withoutQuery(message) : message,
+      details.cause === undefined ? undefined : { cause: details.cause },
+    );
     this.name = new.target.name;
     this.retryable = details.retryable ?? false;
     this.path = details.path;
     this.op = details.op;
+    const hasQuery = typeof this.path === "string" && withoutQuery(this.path) !== this.path;
+    if (hasQuery) Object.defineProperty(this, "path", { enumerable: false });
   }
 
   /**
@@ -51,6 +60,16 @@ function hasInstance(this: { readonly name: string; readonly prototype: object }
     if (type.constructor.name === this.name) return true;
   }
   return false;
+}
+
+/**
+ * Omits the query of each encoded URL in a path or a message. The name of a Dubbo provider's znode is such a URL, and
+ * its query may contain a token. An encoded question mark that has no parameter after it stays.
+ *
+ * @internal
+ */
+export function withoutQuery(text: string): string {
+  return text.replace(/%3F[\w%.~*+!'()-]*/gi, (query) => (/%3D/i.test(query) ? "%3F..." : query));
 }
 
 /** The optional properties of an error. */

@@ -1,3 +1,5 @@
+export { withoutQuery } from "@quorate/protocol";
+
 export function parentPath(path: string): string {
   const slash = path.lastIndexOf("/");
   return slash <= 0 ? "/" : path.slice(0, slash);
@@ -31,9 +33,4 @@ export function ancestors(path: string): string[] {
  */
 export function prefixesOf(sequential: string): readonly string[] {
   return [sequential.slice(0, -10), sequential.slice(0, -11)];
-}
-
-/** A path for log messages. The name of a Dubbo provider's znode is an encoded URL, whose query may contain a token. */
-export function withoutQuery(path: string): string {
-  return path.replace(/%3F.*/, "%3F...");
 }

@@ -1,5 +1,15 @@
-import { expect, it } from "vitest";
-import { type Logger, safeLogger } from "../../src/diagnostics/logger.ts";
+import { expect, it, vi } from "vitest";
+import { type Logger, safeLogger, silentLogger } from "../../src/diagnostics/logger.ts";
+
+it.for([
+  ["/a%3Ftoken%3Dx('y and /b%3fa%3d1+2%26token%3dx: failed", "/a%3F... and /b%3F...: failed"],
+  ["/locks/a%3Fb%3D1/lock-1; retrying", "/locks/a%3F.../lock-1; retrying"],
+  ["/why%3Fnot/a%3Db failed", "/why%3Fnot/a%3Db failed"],
+] as const)("safeLogger() logs %s as %s", ([text, shown]) => {
+  const warn = vi.fn();
+  safeLogger({ ...silentLogger, warn }).warn(text);
+  expect(warn).toHaveBeenCalledWith(shown);
+});
 
 it("safeLogger() calls the logger, and ignores its exceptions and rejections", async () => {
   const called: string[] = [];
