@@ -51,11 +51,19 @@ export class LastInstances {
   apply(changes: readonly CacheChange[], now: number): Updates {
     const updates: Updates = new Map();
     if (now - this.#lastRemovalAt > Math.min(maxGapMs, this.#keepMs)) this.#burst.clear();
-    // Removals come first: after a resync, some instances may already have registered again.
-    const vanished = changes.filter((change) => this.#remove(change, updates));
-    if (vanished.length > 0) this.#lastRemovalAt = now;
-    if (vanished.length > 0 && this.#enabled.size === 0) this.#keepBurst(now, updates);
     const present = changes.filter(({ type }) => type !== "removed").map(({ node }) => node);
+    // An update moves a Dubbo provider to another path, which is not a loss.
+    const byId = new Map(this.#isKeyedById ? present.map((node) => [this.#keyOf(node), node]) : []);
+    const movedTo = ({ type, node }: CacheChange) => (type === "removed" ? byId.get(this.#keyOf(node)) : undefined);
+    // Removals come first: after a resync, some instances may already have registered again.
+    const removed = changes.filter((change) => this.#remove(change, updates));
+    const hasVanished = removed.some((change) => movedTo(change) === undefined);
+    // A provider that has moved within its session was registered all the time.
+    const hasStayed = removed.some(
+      (change) => movedTo(change)?.stat.ephemeralOwner === change.node.stat.ephemeralOwner,
+    );
+    if (hasVanished) this.#lastRemovalAt = now;
+    if (hasVanished && !hasStayed && this.#enabled.size === 0) this.#keepBurst(now, updates);
     for (const node of present) this.#forget(node, updates);
     if (!this.#hasSurvivor && present.some((node) => this.#isEnabled(node))) {
       this.#dropKept(Number.POSITIVE_INFINITY, updates);

@@ -2,6 +2,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { syncBuiltinESMExports } from "node:module";
 import os, { type NetworkInterfaceInfo, tmpdir } from "node:os";
 import { join } from "node:path";
+import { inspect } from "node:util";
 import { type Client, ClosedError, connect, InvalidArgumentError } from "@quorate/core";
 import { EmbeddedServer } from "@quorate/testing";
 import { request } from "undici";
@@ -213,6 +214,43 @@ describe("discover()", () => {
     expect([service.invalid.length, invalid.length]).toEqual([10, 11]);
     expect(invalid.map(({ error }) => error.message).join()).not.toContain("secret");
   });
+
+  test("logs and errors omit a provider's token, and error.path has it", async () => {
+    const log = vi.fn();
+    await using logged = await connect(server.connectString, {
+      logger: { debug: log, info: log, warn: log, error: log },
+    });
+    const path = await write("providers", "dubbo://host/x?token=secret");
+    await using registry = new DubboRegistry(logged);
+    await registry.discover(name);
+    const error: unknown = await logged.create(path).catch((reason: unknown) => reason);
+    const failed: unknown = await logged
+      .transaction()
+      .create(path)
+      .commit()
+      .catch((reason: unknown) => reason);
+    expect(error).toHaveProperty("path", path);
+    const printed = inspect([log.mock.calls, error, failed], { depth: null });
+    expect(printed).toContain("skipping the invalid entry");
+    expect(printed).not.toContain("secret");
+  });
+
+  test.for(["after", "with"])(
+    "with keepLastMs keeps nothing if an update comes %s another provider's removal",
+    async (when) => {
+      const closed = await write("providers", "dubbo://a:1/x?timestamp=1");
+      const updated = await write("providers", "dubbo://a:2/x?timestamp=1&weight=1");
+      const service = await dubbo.discover(name, { keepLastMs: 600_000 });
+      const update = client.transaction().create(`${updated}0`).delete(updated);
+      if (when === "after") {
+        await client.delete(closed);
+        await becomes(service, "2:1");
+      }
+      await (when === "with" ? update.delete(closed) : update).commit();
+      await eventually(() => expect(stateOf(service)).toContain("2:10"));
+      expect(stateOf(service)).toBe("2:10");
+    },
+  );
 
   test("lists only the newest znode of a provider that has restarted", async () => {
     await provide(1, "timestamp=1&weight=1");
