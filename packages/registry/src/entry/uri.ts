@@ -56,7 +56,7 @@ function plainUri({ address, port, sslPort }: ServiceInstance, scheme: string | 
 
 /** Most URI specifications use only `{port}`, so its value has to depend on the scheme. */
 function schemeVariables({ port, sslPort }: ServiceInstance, scheme: string | undefined): UriVariables {
-  if (scheme === undefined) return {};
+  if (scheme === undefined) return { port: port ?? sslPort ?? "" };
   const chosen = isSecureScheme(scheme) ? (sslPort ?? port) : (port ?? sslPort);
   return { scheme, ...(chosen !== undefined && { port: chosen }) };
 }

@@ -40,6 +40,12 @@ describe("resolve()", () => {
     expect(hrefOf({ address: "::1" })).toBe("http://[::1]:8080/");
   });
 
+  it("expands {port} to the sslPort if the instance has no other port", () => {
+    const uriSpec = parseUriSpec("{scheme}://{address}:{port}");
+    expect(hrefOf({ port: undefined, sslPort: 8443, uriSpec })).toBe("https://10.0.0.1:8443/");
+    expect(hrefOf({ sslPort: 8443, uriSpec })).toBe("https://10.0.0.1:8080/");
+  });
+
   it("chooses the port by the requested scheme", () => {
     expect(hrefOf({ sslPort: 8443 }, { scheme: "https" })).toBe("https://10.0.0.1:8443/");
     expect(hrefOf({}, { scheme: "https" })).toBe("https://10.0.0.1:8080/");
