@@ -30,9 +30,12 @@ export function instanceMethod(
  * @throws InvalidArgumentError for an Observable or a generator, whose work would run without the lease or not at all
  */
 export function checkNotLazy(name: string, result: unknown): unknown {
-  const { subscribe, next } = (result ?? {}) as { subscribe?: unknown; next?: unknown };
-  const isGenerator = typeof next === "function" && Object.prototype.toString.call(result).endsWith("Generator]");
-  if (typeof subscribe !== "function" && !isGenerator) return result;
+  const has = (key: PropertyKey): boolean => typeof Reflect.get(Object(result) as object, key) === "function";
+  // An entity may have a subscribe() method too. Observables without pipe() have the key that RxJS's from() accepts.
+  const interopKey = (Symbol as { observable?: symbol }).observable ?? "@@observable";
+  const isObservable = has("subscribe") && (has("pipe") || has(interopKey));
+  const isGenerator = has("next") && Object.prototype.toString.call(result).endsWith("Generator]");
+  if (!isObservable && !isGenerator) return result;
   const got = isGenerator ? "a generator" : "an Observable; use lastValueFrom()";
   throw new InvalidArgumentError(`the result of ${name} must be a value or a promise, got ${got}`, { op: name });
 }

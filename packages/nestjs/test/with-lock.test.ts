@@ -218,6 +218,13 @@ test("a session expiry aborts the lease, rejects the call and its nested calls, 
   expect(await locks.under("/a", () => contenders("/a").length)).toBe(1);
 });
 
+test("a call returns an entity with subscribe(), and rejects an interoperable Observable", async () => {
+  const locks = await startLocks();
+  const entity = { subscribe() {} };
+  expect(await locks.under("/a", () => entity)).toBe(entity);
+  await expect(locks.under("/a", () => ({ ...entity, "@@observable"() {} }))).rejects.toThrow("got an Observable");
+});
+
 test("a call rejects if the method returns an Observable or a generator", async () => {
   const locks = await startLocks();
   await expect(locks.under("/a", () => of(1))).rejects.toThrow("got an Observable");
