@@ -17,7 +17,8 @@ export interface QuorateInstrumentationConfig {
   /**
    * Returns the value of the `quorate.lease.path` metric attribute. Each value creates its own time series, so keep the
    * cardinality low: return undefined to omit a path. Default: metrics have only the kind of lock. An election that was
-   * passed to `observeElection()` always has its path.
+   * passed to `observeElection()` always has its path. If the function throws, the path is omitted, and the error goes
+   * to OpenTelemetry's `diag` logger.
    */
   readonly metricPath?: (resource: LeasedResource) => string | undefined;
   /**

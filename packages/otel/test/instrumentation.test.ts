@@ -116,6 +116,17 @@ describe("a wait for a lock", () => {
     expect(inCallback?.parentSpanContext?.spanId).toBe(request);
   });
 
+  it.for([
+    ["throws", () => JSON.parse("{") as never],
+    ["rejects", () => Promise.reject(new Error("broken")) as never],
+  ] as const)("is recorded without a path if metricPath %s", async ([, metricPath]) => {
+    await begin({ metricPath });
+    await new Mutex(client, "/locks/ledger").run(() => {});
+    expect(await exported.values("quorate.lease.wait.duration")).toEqual([
+      { attributes: { "quorate.lease.kind": "lock" }, value: 1 },
+    ]);
+  });
+
   it("is recorded by lock kind, and by path only if metricPath returns one", async () => {
     await begin({ metricPath: ({ path }) => (path === "/locks/ledger" ? path : undefined) });
     await new Mutex(client, "/locks/ledger").run(() => {});
