@@ -140,6 +140,7 @@ export function checkedHistory(path: string, history: WatcherOptions["history"])
   if (settings.keep !== "stored") checkInteger(name, settings.keep, { min: 1, max: maxKept }, context);
   if (settings.path !== undefined) validatePath(settings.path, "open");
   else if (path === "/") throw new InvalidArgumentError("history.path is required when the znode is /", context);
+  if (settings.path === path) throw new InvalidArgumentError(`history.path must differ from ${path}`, context);
   return settings;
 }
 

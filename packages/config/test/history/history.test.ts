@@ -33,6 +33,10 @@ async function entries(): Promise<string[]> {
   );
 }
 
+test("open() rejects a history.path that is the configuration's path", async () => {
+  await expect(open({ history: { keep: 3, path } })).rejects.toMatchObject({ code: "INVALID_ARGUMENT" });
+});
+
 test("set() records the version, author and time in the history, in the same transaction", async () => {
   await using config = await open();
   for (let n = 1; n <= 4; n++) await config.set({ n });
