@@ -244,3 +244,11 @@ test("rollback() is a no-op for a current version that was written without a his
   for (const wanted of [version, mzxid, ...(await config.history())])
     expect(await config.rollback(wanted)).toMatchObject({ version, mzxid, value: { n: 1 } });
 });
+
+test("rollback() prefers the unrecorded current version to an older one with the same number", async () => {
+  await using config = await open();
+  await config.set({ n: 1 });
+  await other.delete(path);
+  await other.create(path, '{"n": 2}');
+  expect(await config.rollback(0)).toMatchObject({ version: 0, value: { n: 2 } });
+});
