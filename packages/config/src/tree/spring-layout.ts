@@ -2,7 +2,7 @@ import { type Logger } from "@quorate/core";
 import { assertDepth, DecodedSize, LimitError, parentPath, sizes, type ValueIssue } from "@quorate/core/internal";
 import { define, isRecord } from "../values.ts";
 import { changesBetween } from "./changes.ts";
-import { asLayer, type Layer, type Layout, maxIssues, merged } from "./layers.ts";
+import { type Layer, type Layout, maxIssues, merged } from "./layers.ts";
 
 /** One key in one context. It has a value, keys below it, or both. */
 interface Key {
@@ -43,9 +43,9 @@ export function springLayout(logger: Logger, importOrder: readonly string[] | un
   return (layers, fallback, issues, size) => {
     const findings = { issues, ignored: new Set<string>(), size };
     const contexts = new Map(layers.map((layer) => [layer.root, keysOf(layer, findings)]));
-    const value = objectOf([...contexts.values()], asLayer(fallback), [], findings);
+    const value = objectOf([...contexts.values()], fallback, [], findings);
     warnIgnored([...findings.ignored]);
-    if (importOrder !== undefined) warnAmbiguous(keysThatDiffer(value, contexts, importOrder, asLayer(fallback)));
+    if (importOrder !== undefined) warnAmbiguous(keysThatDiffer(value, contexts, importOrder, fallback));
     return merged([fallback, value]);
   };
 }
