@@ -4,13 +4,21 @@ import { expect, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
 import { ownServer } from "../support/own-server.ts";
 
+test("set() of an unhealthy node rejects oversized data immediately, and keeps an earlier update", async () => {
+  const client = await (await ownServer()).open();
+  await using node = await EphemeralNode.keep(client, "/node", "v1", { healthCheck: { check: () => false } });
+  await expect(node.set("v2", { timeoutMs: 1 })).rejects.toMatchObject({ code: "TIMEOUT" });
+  await expect(node.set("é".repeat(600_000), { timeoutMs: 1 })).rejects.toMatchObject({ code: "TOO_LARGE" });
+  expect(node.data).toBe("v2");
+});
+
 test("set() of an absent node rejects oversized data, and the node returns with its last data", async () => {
   const client = await (await ownServer()).open();
   let isHealthy = false;
   const healthCheck = { check: () => isHealthy, intervalMs: 10 };
   await using node = await EphemeralNode.keep(client, "/node", "small", { healthCheck });
   isHealthy = true;
-  await expect(node.set("x".repeat(1_100_000))).rejects.toMatchObject({ code: "TOO_LARGE" });
+  await expect(node.set("x".repeat(1_048_570))).rejects.toMatchObject({ code: "TOO_LARGE" });
   await eventually(() => node.isPresent);
   expect(Buffer.from((await client.get("/node")).data ?? []).toString()).toBe("small");
 });

@@ -4,7 +4,8 @@ import { describe, expect, test, vi } from "vitest";
 import { eventually } from "../support/eventually.ts";
 import { ownServer } from "../support/own-server.ts";
 
-const tooLarge = "x".repeat(1_100_000);
+/** Exceeds the limit only together with the rest of its request. */
+const tooLarge = "x".repeat(1_048_570);
 
 function outcomesOf(...calls: Promise<void>[]): Promise<string[]> {
   return Promise.all(
@@ -67,22 +68,30 @@ describe("registration.update()", () => {
     const registration = await new ServiceRegistry(client).register({ name: "orders", port: 80 });
     const { path } = registration.instance;
     const stored = async () => decodeInstance(path, (await client.get(path)).data);
-    return { client, local, registration, path, stored };
+    const payload = tooLarge.slice((await client.get(path)).stat.dataLength + 20);
+    return { client, local, registration, path, stored, payload };
   }
 
   test("rejects in every call whose merged write is rejected, and discards their details", async () => {
-    const { registration, stored } = await start();
+    const { registration, stored, payload } = await start();
     const before = registration.instance;
-    const calls = [{ enabled: false, port: 81 }, { payload: tooLarge }].map((details) => registration.update(details));
+    const calls = [{ enabled: false, port: 81 }, { payload }].map((details) => registration.update(details));
     expect(await outcomesOf(...calls)).toEqual(["TOO_LARGE", "TOO_LARGE"]);
     expect(registration.instance).toEqual(before);
     await registration.update({ sslPort: 443 });
     expect(await stored()).toMatchObject({ enabled: true, port: 80, sslPort: 443 });
   });
 
+  test("rejects only the call whose entry alone exceeds the limit", async () => {
+    const { registration, stored } = await start();
+    const calls = [{ port: 81 }, { payload: tooLarge }, { sslPort: 443 }].map((one) => registration.update(one));
+    expect(await outcomesOf(...calls)).toEqual(["resolved", "TOO_LARGE", "resolved"]);
+    expect(await stored()).toMatchObject({ port: 81, sslPort: 443 });
+  });
+
   test("keeps the default address if the merged write with another address is rejected", async () => {
-    const { client, local, registration, path, stored } = await start();
-    await outcomesOf(registration.update({ address: "10.0.0.9" }), registration.update({ payload: tooLarge }));
+    const { client, local, registration, path, stored, payload } = await start();
+    await outcomesOf(registration.update({ address: "10.0.0.9" }), registration.update({ payload }));
     local.mockReturnValue("10.0.0.2");
     await client.delete(path);
     await eventually(async () => expect(await client.exists(path)).toBeDefined());
@@ -90,7 +99,7 @@ describe("registration.update()", () => {
   });
 
   test("discards details that are rejected after the call was aborted", async () => {
-    const { client, registration, stored } = await start();
+    const { client, registration, stored, payload } = await start();
     const { session } = client;
     const stop = new AbortController();
     vi.spyOn(session, "set").mockImplementationOnce(async (...args) => {
@@ -98,7 +107,7 @@ describe("registration.update()", () => {
       await aborted;
       return session.set(...args);
     });
-    const aborted = outcomesOf(registration.update({ payload: tooLarge }, { signal: stop.signal }));
+    const aborted = outcomesOf(registration.update({ payload }, { signal: stop.signal }));
     expect(await aborted).toEqual(["ABORTED"]);
     await stored();
     await registration.update({ port: 81 });
