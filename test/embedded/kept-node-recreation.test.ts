@@ -24,12 +24,15 @@ test("set() of an absent node rejects oversized data, and the node returns with 
 });
 
 test.each([
-  ["is read-only", "new", readAcl],
-  ["has more than half of the request size limit", "x".repeat(600_000), openAcl],
-])("keep() replaces its predecessor's znode if the node %s", async (_, data, acl) => {
+  ["is read-only", "new", readAcl, 0],
+  ["is read-only and large", "x".repeat(600_000), readAcl, 0],
+  ["has more than half of the request size limit", "x".repeat(600_000), openAcl, 1],
+])("keep() replaces its predecessor's znode if the node %s", async (_, data, acl, version) => {
   const { open } = await ownServer();
   const [older, newer] = [await open(), await open()];
   await older.create("/node", "old", { mode: "ephemeral", acl });
   await using node = await EphemeralNode.keep(newer, "/node", data, { acl });
   expect(await newer.exists(node.path)).toMatchObject({ ephemeralOwner: newer.session.id, dataLength: data.length });
+  // At version 0, a write that the predecessor has in flight would match.
+  expect(await newer.exists(node.path)).toMatchObject({ version });
 });

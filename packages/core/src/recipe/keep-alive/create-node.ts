@@ -145,24 +145,27 @@ async function replace(
   ownership: Ownership,
   signal: AbortSignal,
 ): Promise<boolean> {
-  const writeOptions = unlessAborted(signal);
   try {
     if (!session.capabilities.has("transactions")) {
-      await session.delete(path, { version: stat.version, ...writeOptions });
+      await session.delete(path, { version: stat.version, ...unlessAborted(signal) });
       return false;
     }
-    const swap = () => session.transaction().delete(path, { version: stat.version }).create(path, data, options);
     // The server checks versions but not czxids. A write or delete that the predecessor has in flight must not match
     // the new znode.
     const needsWrite = stat.version === 0 && !ownership.isOfOwnSession(stat);
     // Even after a response, only the next read identifies the new znode.
     ownership.unconfirmed(data);
-    await (needsWrite ? swap().set(path, data) : swap()).commit(writeOptions).catch((error: unknown) => {
-      // The new znode's ACL may forbid that write, or the data may not fit twice. If a late delete then removes the
-      // znode, the keeper recreates it.
-      if (!needsWrite || !(error instanceof NoAuthError || error instanceof TooLargeError)) throw error;
-      return swap().commit(unlessAborted(signal));
-    });
+    const swap = (initial: Data, withWrite: boolean): Promise<unknown> => {
+      const steps = session.transaction().delete(path, { version: stat.version }).create(path, initial, options);
+      return (withWrite ? steps.set(path, data) : steps).commit(unlessAborted(signal)).catch((error: unknown) => {
+        // The data may not fit twice. A server runs no read during a transaction, so no client sees the empty znode.
+        if (withWrite && initial !== null && error instanceof TooLargeError) return swap(null, true);
+        // The new znode's ACL may forbid the write. If a late delete then removes the znode, the keeper recreates it.
+        if (withWrite && error instanceof NoAuthError) return swap(data, false);
+        throw error;
+      });
+    };
+    await swap(data, needsWrite);
     return true;
   } catch (error) {
     if (!needsRetry(error)) throw error;
