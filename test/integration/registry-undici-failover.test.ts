@@ -256,3 +256,12 @@ test("request() leaves a slow TCP handshake for an instance that has recovered f
   await orders.waitFor({ atLeast: 2 });
   expect(await get(dispatcher)).toBe("healthy");
 });
+
+test.for(["https", "wss"])("request() for %s rejects if the only uriSpec has no TLS", async (scheme) => {
+  const uriSpec = "http://{address}:{port}";
+  await registry.register({ name: "orders", address: loopback, sslPort: await healthyPort(), uriSpec });
+  const dispatcher = open();
+  expect(await get(dispatcher)).toBe("healthy");
+  const response = dispatcher.request({ origin: `${scheme}://orders.service`, path: "/", method: "GET" });
+  await expect(response).rejects.toMatchObject({ code: "INVALID_ARGUMENT", message: expect.stringContaining("TLS") });
+});

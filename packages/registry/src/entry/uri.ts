@@ -20,18 +20,24 @@ const resolveOptions: OptionNames<ResolveOptions> = defineOptions({ scheme: true
 /**
  * Builds an instance's URL from its `uriSpec`, or else from the scheme, address and port.
  *
- * @throws InvalidArgumentError if the registration does not yield a valid URL
+ * @throws InvalidArgumentError if the registration does not yield a valid URL, or if `scheme` is `https` or `wss` and
+ *   the `uriSpec` starts with `http://` or `ws://`
  */
 export function resolve(instance: ServiceInstance, options: ResolveOptions = {}): URL {
   checkOptions(options, resolveOptions, { op: "resolve", path: instance.path });
   const base = baseOf(instance, options);
+  if (isSecureScheme(options.scheme ?? "") && /^(http|ws):$/.test(base.protocol)) {
+    const message = `the instance's uriSpec must use TLS for ${options.scheme}, got ${base.protocol}//`;
+    throw new InvalidArgumentError(message, { op: "resolve", path: instance.path });
+  }
   const path = options.path?.replace(/^\/+/, "");
   if (path === undefined) return base;
   if (!base.pathname.endsWith("/")) base.pathname += "/";
   return new URL(`./${path}`, base);
 }
 
-function baseOf(instance: ServiceInstance, { scheme, variables }: ResolveOptions): URL {
+/** The URL without a path appended. A scheme in the `uriSpec` overrides `scheme`. */
+export function baseOf(instance: ServiceInstance, { scheme, variables }: ResolveOptions): URL {
   const { uriSpec, path } = instance;
   const text =
     uriSpec === undefined || uriSpec.parts.length === 0

@@ -11,7 +11,7 @@ const cases: [Partial<ServiceInstance>, string][] = [
   [{ sslPort: 8443 }, "https://10.0.0.1:8443"],
   [{ address: "fd00::1" }, "http://[fd00::1]:8080"],
   [{ sslPort: 8443, uriSpec: parseUriSpec("https://{address}:{ssl-port}") }, "https://10.0.0.1:8443"],
-  [{ uriSpec: parseUriSpec("ws://{address}/api") }, "ws://10.0.0.1/api"],
+  [{ uriSpec: parseUriSpec("wss://{address}/api") }, "wss://10.0.0.1/api"],
 ];
 
 test.each(cases)(

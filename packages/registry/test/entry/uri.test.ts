@@ -61,6 +61,15 @@ describe("resolve()", () => {
     expect(hrefOf({ address: "::1", uriSpec: parseUriSpec("tcp://{address}:{port}") })).toBe("tcp://[::1]:8080");
   });
 
+  it.for([
+    ["https", "http"],
+    ["wss", "ws"],
+    ["wss", "HTTP"],
+  ])("throws for the scheme %s if the uriSpec has %s", ([scheme, fixed]) => {
+    const uriSpec = parseUriSpec(`${fixed}://{address}:{port}`);
+    expect(() => hrefOf({ uriSpec }, { scheme })).toThrow("uriSpec must use TLS");
+  });
+
   it("appends the path option to the instance's own path", () => {
     expect(hrefOf({}, { path: "/orders/1?x=2" })).toBe("http://10.0.0.1:8080/orders/1?x=2");
     const uriSpec = parseUriSpec("{scheme}://{address}:{port}/api");
