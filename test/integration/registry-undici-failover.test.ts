@@ -1,3 +1,4 @@
+import { fork } from "node:child_process";
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import dns from "node:dns";
 import { once } from "node:events";
@@ -145,7 +146,8 @@ test("request() waits for a slow TCP handshake with the target of a redirect", a
   const location = `http://${loopback}:${await slowPort()}/`;
   const port = await listen(http.createServer((_, response) => response.writeHead(302, { location }).end()));
   await register(port);
-  await register(port);
+  await register(port, "orders.test");
+  mockLookup(0);
   // Only the Agent of undici 6 follows redirects itself.
   const dispatcher = "createRedirectInterceptor" in undici ? open() : open().compose(undici.interceptors.redirect());
   expect(await get(dispatcher, undefined, { maxRedirections: 1 })).toBe("slow");
@@ -264,4 +266,50 @@ test.for(["https", "wss"])("request() for %s rejects if the only uriSpec has no 
   expect(await get(dispatcher)).toBe("healthy");
   const response = dispatcher.request({ origin: `${scheme}://orders.service`, path: "/", method: "GET" });
   await expect(response).rejects.toMatchObject({ code: "INVALID_ARGUMENT", message: expect.stringContaining("TLS") });
+});
+
+test("request() reaches a healthy host after all node:cluster workers of another were killed", async () => {
+  const primary = fork(new URL("../support/http-cluster.mjs", import.meta.url), { execArgv: [] });
+  onTestFinished(() => void primary.kill());
+  const [workerPorts] = (await once(primary, "message")) as [number[]];
+  const port = await healthyPort();
+  for (const each of [...workerPorts, port]) await register(each);
+  const dispatcher = openAvoiding(port);
+  expect(await get(dispatcher)).toBe("worker");
+  primary.disconnect();
+  await once(primary, "exit");
+  expect(await getBoth(dispatcher)).toEqual(["healthy", "healthy"]);
+});
+
+test.for(["https://{address}:{port}", "tcp://{address}:{port}", "{unknown}"])(
+  "request() reaches a healthy host if four entries with the uriSpec %s fail",
+  async (uriSpec) => {
+    const resetting = await listen(net.createServer((socket) => socket.resetAndDestroy()));
+    for (let i = 0; i < 4; i++)
+      await registry.register({ name: "orders", address: loopback, port: resetting, uriSpec });
+    const port = await healthyPort();
+    await register(port);
+    expect(await get(openAvoiding(port))).toBe("healthy");
+  },
+);
+
+test("request() tries another worker of the only host after a reset in the TLS handshake", async () => {
+  const certificate = await certificateFor("orders.service");
+  const healthy = https.createServer(certificate, (_, response) => response.end("healthy"));
+  let count = 0;
+  const port = await listen(
+    net.createServer((socket) => (count++ === 0 ? socket.resetAndDestroy() : healthy.emit("connection", socket))),
+  );
+  await register(port);
+  await register(port);
+  const dispatcher = new undici.Agent({ connect: { ca: certificate.cert } });
+  onTestFinished(() => dispatcher.destroy());
+  expect(await get(open({ dispatcher }), "https://orders.service/", { servername: "orders.service" })).toBe("healthy");
+});
+
+test("request() waits for a slow TCP handshake if all instances share the address", async () => {
+  const port = await slowPort();
+  await register(port);
+  await register(port);
+  expect(await get(open())).toBe("slow");
 });

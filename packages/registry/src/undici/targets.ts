@@ -10,6 +10,7 @@ type Target =
 /** Saves parsing a URL for each request. An update of a registration creates a new instance. */
 export class Targets {
   readonly #known = new WeakMap<ServiceInstance, Target>();
+  readonly #hasSeveral = new WeakMap<readonly ServiceInstance[], boolean>();
   readonly #urlOf: (instance: ServiceInstance) => URL;
 
   constructor(urlOf: (instance: ServiceInstance) => URL) {
@@ -20,6 +21,16 @@ export class Targets {
     let target = this.#known.get(instance);
     if (target === undefined) this.#known.set(instance, (target = this.#build(instance)));
     return target;
+  }
+
+  /** Cached, so that a request does not scan the instances that share an origin. */
+  hasSeveralOrigins(instances: readonly ServiceInstance[]): boolean {
+    let result = this.#hasSeveral.get(instances);
+    if (result !== undefined) return result;
+    // Starts with the value of an unusable instance, so that two real origins make three.
+    const origins = new Set<string | undefined>([undefined]);
+    this.#hasSeveral.set(instances, (result = instances.some((each) => origins.add(this.of(each).origin).size > 2)));
+    return result;
   }
 
   #build(instance: ServiceInstance): Target {
