@@ -1,4 +1,7 @@
-import { type Client, connect } from "@quorate/core";
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { type Client, connect, Permission } from "@quorate/core";
 import { EmbeddedServer } from "@quorate/testing";
 import { request } from "undici";
 import { afterEach, beforeEach, expect, onTestFinished, test } from "vitest";
@@ -14,7 +17,7 @@ let registry: ServiceRegistry;
 
 beforeEach(async () => {
   server = await EmbeddedServer.start();
-  client = await connect(server.connectString);
+  client = await connect(server.connectString, { logger: false });
   backend = await HttpBackend.listen("a");
   registry = new ServiceRegistry(client);
   for (const name of ["orders", "Stock"]) await registry.register({ name, address: "127.0.0.1", port: backend.port });
@@ -91,4 +94,18 @@ test("the first request in an outage reaches a service that was discovered with 
   await registry.discover("orders", { filter: () => false });
   await startOutage();
   expect(await caller()("orders")).toBe(200);
+});
+
+test("the first request in an outage uses the snapshot file if the base path was unreadable", async () => {
+  const directory = await mkdtemp(join(tmpdir(), "quorate-"));
+  onTestFinished(() => rm(directory, { recursive: true }));
+  const snapshotFile = join(directory, "services");
+  await client.setAcl("/services", [{ perms: Permission.admin, id: { scheme: "world", id: "anyone" } }]);
+  const dispatcher = createDispatcher(registry, { snapshotFile });
+  await (await request("http://orders.service/", { dispatcher })).body.dump();
+  await dispatcher.close();
+  await startOutage();
+  const call = caller({ snapshotFile, timeoutMs: 50 });
+  expect([await call("orders"), await call("orders")]).toEqual([200, 200]);
+  await expect(call("unknown")).rejects.toThrow("cannot find the service unknown");
 });
