@@ -313,3 +313,11 @@ test("request() waits for a slow TCP handshake if all instances share the addres
   await register(port);
   expect(await get(open())).toBe("slow");
 });
+
+test("request() with a wrong content-length ejects no instance", async () => {
+  for (const body of ["a", "b"]) await register(await healthyPort(body));
+  const dispatcher = open({ ejection: { failures: 1 } });
+  const wrong = { method: "POST", body: "x", headers: { "content-length": "2" } };
+  await expect(get(dispatcher, undefined, wrong)).rejects.toThrow("content-length");
+  expect(await getBoth(dispatcher)).toEqual(["a", "b"]);
+});
