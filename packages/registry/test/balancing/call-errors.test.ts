@@ -12,12 +12,15 @@ test.for([
   [{ code: "ETIMEDOUT", syscall: "connect" }, "failure"],
   [{ code: 5, metadata: {} }, "success"],
   [{ code: 3, details: "" }, "success"],
-  [{ code: 1, metadata: {} }, "cancelled"],
+  [{ code: 1, metadata: {} }, "failure"],
   [{ code: 4, metadata: {} }, "failure"],
   [{ code: 14, metadata: {} }, "failure"],
   [{ code: 5 }, "failure"],
   [{ code: "UND_ERR_REQ_CONTENT_LENGTH_MISMATCH" }, "cancelled"],
   [{ cause: { code: "UND_ERR_REQ_CONTENT_LENGTH_MISMATCH" } }, "cancelled"],
+  [{ code: "UND_ERR_INVALID_ARG" }, "cancelled"],
+  [{ cause: { code: "UND_ERR_INVALID_ARG" } }, "cancelled"],
+  [{ cause: { code: "UND_ERR_SOCKET" } }, "failure"],
   [null, "failure"],
 ] as const)("the error %j counts as %s", ([error, outcome]) => {
   expect(outcomeOfError(error)).toBe(outcome);
