@@ -1,7 +1,7 @@
 import type { Service } from "../discovery/service.ts";
 import type { ServiceInstance } from "../entry/service-instance.ts";
 import { wasGivenUp } from "./failover-connector.ts";
-import type { Targets } from "./targets.ts";
+import { originsOf, type Targets, type UsableTarget } from "./targets.ts";
 
 /** After these errors the port is open, so only one of its workers may have died. */
 const resets: ReadonlySet<unknown> = new Set(["ECONNRESET", "EPIPE", "UND_ERR_SOCKET"]);
@@ -12,7 +12,7 @@ const resets: ReadonlySet<unknown> = new Set(["ECONNRESET", "EPIPE", "UND_ERR_SO
  * request finally returns to the slow instance, which gets the whole connect timeout.
  */
 export class Failover {
-  /** The connection error of the last instance that was tried. */
+  /** Why the last instance that was picked could not take the request. */
   error: Error | undefined;
   readonly #service: Service;
   readonly #key: string | undefined;
@@ -31,11 +31,23 @@ export class Failover {
     this.#targets = targets;
   }
 
-  /** Returns the instance for the next attempt. */
+  /** Returns the instance for the next attempt. Skipping one without a usable URL is not an attempt. */
   pick(): ServiceInstance | undefined {
-    if (this.#failed.length === 0) return this.#pick();
-    if (this.#isReturning) return this.#pick(({ path }) => path === this.#slowPath);
+    if (this.#failed.length === 0 || this.#isReturning) {
+      const instance = this.#pick(this.#isReturning ? ({ path }) => path === this.#slowPath : undefined);
+      if (instance === undefined) return undefined;
+      const target = this.#targets.of(instance);
+      if (target.origin !== undefined) return instance;
+      this.error = target.error;
+      // An ejection would also apply to requests with the other scheme.
+      this.#service.report(instance, originsOf(instance).length > 0 ? "cancelled" : "failure");
+    }
     return this.#pick((each) => this.#mayTry(each)) ?? this.#pick((each) => this.#mayTry(each, true));
+  }
+
+  /** @param picked a result of `pick()` */
+  targetOf(picked: ServiceInstance): UsableTarget {
+    return this.#targets.of(picked) as UsableTarget;
   }
 
   /** Whether an origin that has not been tried could take the request if the attempt at `origin` fails. */

@@ -2,10 +2,10 @@ import { InvalidArgumentError } from "@quorate/core";
 import type { ServiceInstance } from "../entry/service-instance.ts";
 import { baseOf, resolve } from "../entry/uri.ts";
 
+export type UsableTarget = Pick<URL, "origin" | "protocol"> & { readonly basePath: string };
+
 /** Where to send a request for an instance, or why the instance cannot take it. */
-type Target =
-  | (Pick<URL, "origin" | "protocol"> & { readonly basePath: string })
-  | { readonly origin?: undefined; readonly error: Error };
+type Target = UsableTarget | { readonly origin?: undefined; readonly error: Error };
 
 /** Saves parsing a URL for each request. An update of a registration creates a new instance. */
 export class Targets {
@@ -19,7 +19,16 @@ export class Targets {
 
   of(instance: ServiceInstance): Target {
     let target = this.#known.get(instance);
-    if (target === undefined) this.#known.set(instance, (target = this.#build(instance)));
+    if (target !== undefined) return target;
+    try {
+      const { origin, protocol, pathname } = this.#urlOf(instance);
+      const message = `the scheme of the instance's URL must be http or https, got ${protocol}//`;
+      if (/^https?:$/.test(protocol)) target = { origin, protocol, basePath: pathname.replace(/\/$/, "") };
+      else target = { error: new InvalidArgumentError(message, { op: "dispatch", path: instance.path }) };
+    } catch (error) {
+      target = { error: error as Error };
+    }
+    this.#known.set(instance, target);
     return target;
   }
 
@@ -31,17 +40,6 @@ export class Targets {
     const origins = new Set<string | undefined>([undefined]);
     this.#hasSeveral.set(instances, (result = instances.some((each) => origins.add(this.of(each).origin).size > 2)));
     return result;
-  }
-
-  #build(instance: ServiceInstance): Target {
-    try {
-      const { origin, protocol, pathname } = this.#urlOf(instance);
-      if (/^https?:$/.test(protocol)) return { origin, protocol, basePath: pathname.replace(/\/$/, "") };
-      const message = `the scheme of the instance's URL must be http or https, got ${protocol}//`;
-      return { error: new InvalidArgumentError(message, { op: "dispatch", path: instance.path }) };
-    } catch (error) {
-      return { error: error as Error };
-    }
   }
 }
 

@@ -1,5 +1,5 @@
 import { Permission } from "@quorate/core";
-import { request } from "undici";
+import { MockAgent, request } from "undici";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { ownServer } from "../../../../test/support/own-server.ts";
@@ -82,4 +82,23 @@ test("discover() warns of an ineffective filter once for each service", async ()
   for (const name of ["orders", "stock", "orders", "stock"])
     await registry.discover(name, { filter: { zone: [invalid] } });
   expect(warnings).toEqual([expect.stringContaining(path), expect.stringContaining("/services/stock")]);
+});
+
+test.for([
+  ["http://{address}:{port}", 0],
+  ["no URL", 1],
+] as const)("https requests skip the uriSpec %s without using an attempt, and eject %i", async ([uriSpec, ejected]) => {
+  const { open, warnings } = await ownServer();
+  await using registry = new ServiceRegistry(await open());
+  await registry.register({ name: "orders", address: "127.0.0.1", port: 1, uriSpec });
+  await registry.register({ name: "orders", address: "127.0.0.1", sslPort: 2 });
+  const agent = new MockAgent();
+  agent.disableNetConnect();
+  agent.get("https://127.0.0.1:2").intercept({ path: "/" }).reply(200, "ok").persist();
+  await using dispatcher = createDispatcher(registry, { attempts: 1, dispatcher: agent });
+  for (let call = 0; call < 12; call++) {
+    const { body } = await request("https://orders.service/", { dispatcher });
+    expect(await body.text()).toBe("ok");
+  }
+  expect(warnings.filter((warning) => warning.includes("ejecting"))).toHaveLength(ejected);
 });
