@@ -52,9 +52,10 @@ export class LastInstances {
     const updates: Updates = new Map();
     if (now - this.#lastRemovalAt > Math.min(maxGapMs, this.#keepMs)) this.#burst.clear();
     const present = changes.filter(({ type }) => type !== "removed").map(({ node }) => node);
-    // An update moves a Dubbo provider to another path, which is not a loss.
+    // An update moves a Dubbo provider to another path, which is not a loss. A second update may move it back.
     const byId = new Map(this.#isKeyedById ? present.map((node) => [this.#keyOf(node), node]) : []);
-    const movedTo = ({ type, node }: CacheChange) => (type === "removed" ? byId.get(this.#keyOf(node)) : undefined);
+    const left = new Set(changes.filter(({ type }) => type === "removed").map(({ node }) => this.#keyOf(node)));
+    const movedTo = ({ node }: CacheChange) => (left.has(this.#keyOf(node)) ? byId.get(this.#keyOf(node)) : undefined);
     // Removals come first: after a resync, some instances may already have registered again.
     const removed = changes.filter((change) => this.#remove(change, updates));
     const hasVanished = removed.some((change) => movedTo(change) === undefined);

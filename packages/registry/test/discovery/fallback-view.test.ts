@@ -65,3 +65,12 @@ test("LastInstances does not keep an instance that was drained and removed in on
   expect([...last.apply([{ type: "removed", path, node: drained }], 0)]).toEqual([[path, undefined]]);
   expect(last.expiresAt).toBeUndefined();
 });
+
+test("LastInstances keeps nothing if the remaining provider moves to another path and back in one batch", () => {
+  const last = new LastInstances(1_000, ({ path }) => instance(path.replace("-moved", "")), true);
+  const change = (type: "added" | "removed", node: CachedNode) => ({ type, path: node.path, node });
+  last.apply([change("added", nodeOf("a")), change("added", nodeOf("b"))], 0);
+  last.apply([change("removed", nodeOf("a"))], 0);
+  last.apply([change("added", nodeOf("b", 3n)), change("removed", nodeOf("b-moved", 2n))], 0);
+  expect(last.expiresAt).toBeUndefined();
+});
