@@ -68,7 +68,7 @@ function schemeVariables({ port, sslPort }: ServiceInstance, scheme: string | un
 }
 
 function isSecureScheme(scheme: string): boolean {
-  return scheme === "https" || scheme === "wss";
+  return /^(https|wss)$/i.test(scheme);
 }
 
 /** Variables that extend or override Curator's built-in ones. */

@@ -63,6 +63,7 @@ describe("resolve()", () => {
 
   it.for([
     ["https", "http"],
+    ["HTTPS", "http"],
     ["wss", "ws"],
     ["wss", "HTTP"],
   ])("throws for the scheme %s if the uriSpec has %s", ([scheme, fixed]) => {
