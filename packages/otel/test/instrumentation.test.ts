@@ -50,6 +50,12 @@ describe("a ZooKeeper request", () => {
     expect(await exported.values("db.client.operation.duration")).toEqual([{ attributes, value: 1 }]);
   });
 
+  it("omits the query of an encoded URL from its span", async () => {
+    await begin();
+    await client.exists("/a%3Ftoken%3Dsecret");
+    expect(exported.spans).toMatchObject([{ name: "exists", attributes: { "quorate.znode.path": "/a%3F..." } }]);
+  });
+
   it("marks its span as an error if it fails, except for expected codes such as NO_NODE", async () => {
     await begin();
     await expect(client.get("/missing")).rejects.toThrow("/missing");

@@ -63,13 +63,15 @@ function hasInstance(this: { readonly name: string; readonly prototype: object }
 }
 
 /**
- * Omits the query of each encoded URL in a path or a message. The name of a Dubbo provider's znode is such a URL, and
- * its query may contain a token. An encoded question mark that has no parameter after it stays.
+ * Omits the query and the `user:password` of each encoded URL in a path or a message. The name of a Dubbo provider's
+ * znode is such a URL, and its query may contain a token. An encoded question mark that has no parameter after it stays.
  *
  * @internal
  */
 export function withoutQuery(text: string): string {
-  return text.replace(/%3F[\w%.~*+!'()-]*/gi, (query) => (/%3D/i.test(query) ? "%3F..." : query));
+  return text
+    .replace(/%3F[^\s/"]*[^\s/",:;]/gi, (query) => (/%3D|=/i.test(query) ? "%3F..." : query))
+    .replace(/(%2F%2F)(?:(?!%2F|%3F)[^\s/])+(%40|@)/gi, "$1...$2");
 }
 
 /** The optional properties of an error. */

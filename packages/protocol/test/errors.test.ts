@@ -28,3 +28,12 @@ test("isQuorateError() recognizes errors from another copy of the package, and n
     expect(QuorateError.isQuorateError(other)).toBe(false);
   }
 });
+
+test.for([
+  ["/x%3Fmethods%3Da,b:c%26token%3Dsecret, /y", "/x%3F..., /y"],
+  ['"/x%3Fa=1&token=secret"', '"/x%3F..."'],
+  ["/tri%3A%2F%2Fuser%3Ase%40cret%40host%2Fx%3Fa%3D1", "/tri%3A%2F%2F...%40host%2Fx%3F..."],
+  ["/tri%3A%2F%2Fhost%2Fa%40b", "/tri%3A%2F%2Fhost%2Fa%40b"],
+] as const)("an error shows the message %s as %s", ([message, shown]) => {
+  expect(new ProtocolError(message).message).toBe(shown);
+});

@@ -1,5 +1,3 @@
-export { withoutQuery } from "@quorate/protocol";
-
 export function parentPath(path: string): string {
   const slash = path.lastIndexOf("/");
   return slash <= 0 ? "/" : path.slice(0, slash);

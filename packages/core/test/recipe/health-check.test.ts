@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import { flushMicrotasks } from "../../../../test/support/fake/turns.ts";
-import { silentLogger } from "../../src/diagnostics/logger.ts";
+import { safeLogger, silentLogger } from "../../src/diagnostics/logger.ts";
 import {
   type HealthCheckOptions,
   type HealthCheckResult,
@@ -106,7 +106,7 @@ describe("HealthGate", () => {
     const logger = { ...silentLogger, warn: vi.fn<(message: string) => void>() };
     let history: HealthGate["history"] | undefined;
     for (let count = 0; count < 2; count++) {
-      gate = new HealthGate(checks[name], () => {}, logger, history, "/a%3Ftoken%3Dsecret");
+      gate = new HealthGate(checks[name], () => {}, safeLogger(logger), history, "/a%3Ftoken%3Dsecret");
       await vi.advanceTimersByTimeAsync(0);
       gate.stop();
       ({ history } = gate);

@@ -6,7 +6,6 @@ import { formatReason } from "../../diagnostics/log-format.ts";
 import { type Logger, silentLogger } from "../../diagnostics/logger.ts";
 import { warningLimiter } from "../../diagnostics/warning-limiter.ts";
 import { timers } from "../../time/timers.ts";
-import { withoutQuery } from "../../znode/path.ts";
 
 /** A periodic check that decides whether the node should exist. Pass only a function to use the default options. */
 export type HealthCheck = HealthCheckOptions | HealthCheckOptions["check"];
@@ -126,7 +125,7 @@ export class HealthGate {
     this.#hasLoggedError = history.failures > 0;
     this.#options = options;
     this.#logger = logger;
-    this.#path = withoutQuery(path);
+    this.#path = path;
     this.#onChange = onChange;
     void this.#run(this.#stop.signal);
   }
