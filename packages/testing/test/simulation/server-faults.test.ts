@@ -115,3 +115,22 @@ describe("an ensemble with the option keeper", () => {
       expect(() => world.ensemble({ keeper: true, readOnlyMode: true })).toThrow('cannot be used with "keeper"');
     }));
 });
+
+it.each<[string, (ensemble: SimulatedEnsemble) => void]>([
+  ["the isolated member restarts", (ensemble) => ensemble.restart(1)],
+  ["the other members restart", (ensemble) => [2, 3].map((id) => ensemble.restart(id))],
+  ["a backup is restored", (ensemble) => ensemble.restore(ensemble.snapshot())],
+])("partition() lasts until heal() if %s", (_, restart) =>
+  once(async (world) => {
+    const ensemble = world.ensemble();
+    await world.run("2s");
+    ensemble.partition([1]);
+    restart(ensemble);
+    await world.run("30s");
+    expect(ensemble.members.map(({ isServing }) => isServing)).toEqual([false, true, true]);
+    ensemble.heal();
+    restart(ensemble);
+    await world.run("30s");
+    expect(ensemble.members.map(({ isServing }) => isServing)).toEqual([true, true, true]);
+  }),
+);
