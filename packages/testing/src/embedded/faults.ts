@@ -31,17 +31,18 @@ export interface FailureMatch extends ReplyMatch {
 
 interface Armed extends Pick<FailureMatch, "when" | "error"> {
   readonly drop: ReplyDrop;
+  readonly onTrigger: (() => void) | undefined;
 }
 
 /** The failures armed by `failNext()`. Each triggers once. */
 export class Failures {
   readonly #armed = new Set<Armed>();
 
-  add({ when, error, ...match }: FailureMatch): ReplyDrop {
+  add({ when, error, ...match }: FailureMatch, onTrigger?: () => void): ReplyDrop {
     if (error !== undefined && !failureErrors.includes(error)) {
       throw new EmbeddedServerError(`error must be ${failureErrors.join(" or ")}, got ${describeValue(error)}`);
     }
-    const armed: Armed = { drop: new ReplyDrop(match), when, error };
+    const armed: Armed = { drop: new ReplyDrop(match), when, error, onTrigger };
     this.#armed.add(armed);
     const remove = (): void => {
       this.#armed.delete(armed);
@@ -59,6 +60,7 @@ export class Failures {
     for (const armed of this.#armed) {
       if (!armed.drop.takes(request)) continue;
       armed.drop.dropped();
+      armed.onTrigger?.();
       return armed;
     }
     return undefined;

@@ -139,3 +139,22 @@ describe("faults()", () => {
       expect(() => world.faults({ kinds: ["floods" as FaultKind] })).toThrow("got [floods]");
     }));
 });
+
+it("faults() loses no response after until", () =>
+  simulate({ runs: 10 }, async (world) => {
+    const { members } = world.ensemble();
+    world.faults({ until: "1m" });
+    await world.run("2m");
+    for (const { name } of members) await (await connect(`${name}:2181`)).create(`/${name}`);
+  }));
+
+it("the timeline shows a lost response, even if many events have followed the fault's injection", async () => {
+  const running = once(async (world) => {
+    const ensemble = world.ensemble();
+    ensemble.member(1).loseReply();
+    const other = await connect("zk2:2181");
+    for (let i = 0; i < 70; i++) await other.create(`/${i}`);
+    await (await connect("zk1:2181")).create("/lost");
+  });
+  await expect(running).rejects.toMatchObject({ timeline: expect.stringContaining("zk1 loses its response") });
+});
