@@ -1,6 +1,6 @@
 import { type Client, ConnectionLossError, connect, NotReadOnlyError, wireDriver } from "@quorate/core";
 import { ErrorCode, OpCode } from "@quorate/protocol";
-import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { EmbeddedServer, EmbeddedServerError, type TreeSnapshot } from "../../src/index.ts";
 import { RawSession } from "./support/raw-session.ts";
@@ -20,6 +20,7 @@ beforeEach(async () => {
   client = await open();
 });
 afterEach(async () => {
+  vi.useRealTimers();
   await Promise.all(clients.splice(0).map((each) => each.close()));
   await server.close();
 });
@@ -313,4 +314,19 @@ describe("dump", () => {
     expect(dump).toContain(`/e (0 bytes, version 0 ephemeral of 0x${client.session?.id.toString(16)})`);
     expect(dump).not.toContain("password");
   });
+});
+
+it.each(["frozen", "read-only"])("restart() keeps the overdue sessions of a %s server", async (mode) => {
+  await client.close();
+  vi.useFakeTimers();
+  await using own = await EmbeddedServer.start();
+  const { id } = await RawSession.start(own.port);
+  if (mode === "frozen") own.freeze();
+  else own.readOnly(true);
+  vi.advanceTimersByTime(120_000);
+  await own.restart();
+  expect(own.leaks().sessions).toEqual([id]);
+  vi.advanceTimersByTime(120_000);
+  // Only a quorum expires sessions.
+  expect(own.leaks().sessions).toEqual(mode === "frozen" ? [] : [id]);
 });
