@@ -1,7 +1,9 @@
+import { randomBytes, randomFillSync } from "node:crypto";
 import { lookup } from "node:dns/promises";
 import { readFile } from "node:fs/promises";
 import { connect as connectSocket } from "node:net";
 import { scheduler } from "node:timers/promises";
+import { promisify } from "node:util";
 import { connect } from "@quorate/core";
 import { simulate } from "@quorate/testing/simulation";
 import { expect, test } from "vitest";
@@ -148,3 +150,16 @@ test("simulated time does not advance during a file read", async () => {
   });
   expect(took).toEqual(Array.from({ length: 20 }, () => 0));
 });
+
+test("randomBytes() calls back with the same bytes that it returns without a callback", async () => {
+  const drawn: Buffer[] = [];
+  await simulate({ seed: 1 }, () => drawn.push(randomBytes(8)));
+  await simulate({ seed: 1 }, async () => drawn.push(await promisify(randomBytes)(8)));
+  expect(drawn[1]).toEqual(drawn[0]);
+});
+
+test("randomFillSync() fills only the given range of elements", () =>
+  simulate({ seed: 1 }, () => {
+    expect([...randomFillSync(new Uint32Array(4), 1, 2)].map(Boolean)).toEqual([false, true, true, false]);
+    expect([...randomFillSync(new Uint32Array(3), 1)].map(Boolean)).toEqual([false, true, true]);
+  }));
