@@ -29,3 +29,17 @@ describe("DockerMember.pause()", () => {
     await expect(member.pause()).rejects.toThrow("no such container");
   });
 });
+
+test.each(["start", "stop"] as const)(
+  "DockerMember.%s() ignores only the error of an overlapping call",
+  async (call) => {
+    const failingWith = (statusCode: number): Promise<void> => {
+      const container = { [call]: () => Promise.reject(Object.assign(new Error("failed"), { statusCode })) };
+      return new DockerMember(1, container as unknown as Container, "localhost", { client: 2181, secure: 2281 })[
+        call
+      ]();
+    };
+    await expect(failingWith(304)).resolves.toBeUndefined();
+    await expect(failingWith(500)).rejects.toThrow("failed");
+  },
+);

@@ -49,12 +49,12 @@ export class DockerMember implements BackendMember {
 
   async start(): Promise<void> {
     this.forgetAddresses();
-    await this.#container.start();
+    await this.#container.start().catch(ignoreNotModified);
   }
 
   async stop(): Promise<void> {
     this.forgetAddresses();
-    await this.#container.stop({ t: stopTimeoutS });
+    await this.#container.stop({ t: stopTimeoutS }).catch(ignoreNotModified);
   }
 
   async kill(): Promise<void> {
@@ -89,6 +89,11 @@ export class DockerMember implements BackendMember {
   logs(): Promise<string> {
     return logsOf(this.#container);
   }
+}
+
+/** Docker responds with 304 if an overlapping call has already started or stopped the container. */
+function ignoreNotModified(error: Error & { readonly statusCode?: number }): void {
+  if (error.statusCode !== 304) throw error;
 }
 
 /** The last lines of the container's output. */
