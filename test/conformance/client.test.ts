@@ -13,13 +13,14 @@ import {
   SessionExpiredError,
 } from "@quorate/core";
 import { FaultProxy } from "@quorate/testing";
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, inject, test } from "vitest";
 import { bytes, text } from "../support/bytes.ts";
 import { statesOf, treeOf } from "../support/cached-tree.ts";
 import { eventually } from "../support/eventually.ts";
 import { failureOf } from "../support/failures.ts";
 import { follow } from "../support/watching.ts";
 import { addressOf } from "../support/wire.ts";
+import { recordedRelease } from "./support/real-cluster.ts";
 import { sessionTimeoutLimits } from "./support/settings.ts";
 import { type RunningTarget, targets } from "./targets.ts";
 
@@ -248,3 +249,12 @@ describe.each(targets)("a client of $name", (target) => {
     await lost.create("/e");
   });
 });
+
+const cluster = inject("conformance");
+
+test.skipIf(cluster === null || recordedRelease.zookeeperHome === undefined)(
+  "the real cluster runs the unpacked 3.8",
+  () => {
+    expect(cluster?.version).toMatch(/^3\.8\./);
+  },
+);

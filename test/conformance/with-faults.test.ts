@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { startEnsemble } from "../support/ensembles.ts";
+import { recordedRelease } from "./support/real-cluster.ts";
 import { containerCheckMs, tickTimeMs } from "./support/settings.ts";
 import { TranscriptFile } from "./support/transcript-file.ts";
 import { longSessionMs, play } from "./with-faults/play.ts";
@@ -18,6 +19,7 @@ test.skipIf(runs === undefined && seed === undefined)(
   `the simulation can reproduce the client histories of real servers under faults, seed ${first}`,
   async () => {
     await using ensemble = await startEnsemble({
+      ...recordedRelease,
       tickTimeMs,
       config: { maxSessionTimeout: longSessionMs },
       systemProperties: { "znode.container.checkIntervalMs": containerCheckMs },
