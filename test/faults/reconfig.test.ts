@@ -6,6 +6,9 @@ import { eventually } from "../support/eventually.ts";
 import { failureOf } from "../support/failures.ts";
 import { ownPath } from "../support/own-path.ts";
 
+/** The tests move members to port 2181 on all addresses, which only a container keeps off the machine's network. */
+const inContainers = provider === "docker";
+
 const superUser = { scheme: "digest", username: "super", password: "top-secret" } as const;
 
 let ensemble: ZooKeeperEnsemble;
@@ -19,8 +22,7 @@ let servers: ReadonlyMap<number, string>;
 
 beforeAll(async () => {
   ensemble = await startEnsemble({
-    // Only members in containers all have the same client port.
-    provider,
+    provider: "docker",
     config: { reconfigEnabled: true },
     systemProperties: {
       "zookeeper.DigestAuthenticationProvider.superDigest": digestAcl(superUser.username, superUser.password).id.id,
@@ -64,7 +66,7 @@ async function roles(): Promise<Readonly<Record<string, string>>> {
   return rolesIn((await admin.ensembleConfig()).text);
 }
 
-describe("reconfig() as a super user", () => {
+describe.runIf(inContainers)("reconfig() as a super user", () => {
   beforeEach(async () => {
     expect(Object.values(await roles())).toEqual(["participant", "participant", "participant"]);
   });
@@ -147,7 +149,7 @@ describe("reconfig() as a super user", () => {
   });
 });
 
-test("reconfig() by another user rejects with NO_AUTH and changes nothing", async () => {
+test.runIf(inContainers)("reconfig() by another user rejects with NO_AUTH and changes nothing", async () => {
   await using client = await connect(ensemble.connectString, { auth: { ...superUser, username: "somebody" } });
   const error = await failureOf(client.reconfig({ leaving: [guest] }));
   expect(error).toBeInstanceOf(NoAuthError);
@@ -155,7 +157,7 @@ test("reconfig() by another user rejects with NO_AUTH and changes nothing", asyn
   expect(Object.keys(rolesIn((await client.ensembleConfig()).text))).toHaveLength(3);
 });
 
-test("reconfig() and ensembleConfig() work under a chroot", async () => {
+test.runIf(inContainers)("reconfig() and ensembleConfig() work under a chroot", async () => {
   const path = await ownPath(admin);
   await using client = await connect(`${stays}${path}`, { auth: superUser });
   const same = await client.reconfig({ members: [...servers.keys()].map(asParticipant) });
@@ -163,7 +165,7 @@ test("reconfig() and ensembleConfig() work under a chroot", async () => {
   expect((await client.ensembleConfig()).text).toBe(same.text);
 });
 
-test("followEnsemble ignores members whose addresses the client cannot use", async () => {
+test.runIf(inContainers)("followEnsemble ignores members whose addresses the client cannot use", async () => {
   await admin.reconfig({ members: [...servers.keys()].map(asParticipant) });
   const unusable: string[] = [];
   const debug = (message: string): void => {
