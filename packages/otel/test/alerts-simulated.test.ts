@@ -2,6 +2,7 @@ import { ConfigTree, ConfigWatcher } from "@quorate/config";
 import { LeaderLatch } from "@quorate/leader";
 import { Mutex, Semaphore } from "@quorate/lock";
 import { ServiceRegistry } from "@quorate/registry";
+import { Queue } from "@quorate/sync";
 import { describe, expect, test } from "vitest";
 import { Fleet, type Pod, sleep } from "./support/fleet.ts";
 import { promtool, testRules } from "./support/promtool.ts";
@@ -49,6 +50,11 @@ const disconnected: Alert = {
   labels: { severity: "critical", instance: "a" },
   summary: "a has been disconnected from ZooKeeper for one minute",
 };
+const stalled: Alert = {
+  name: "QuorateQueueStalled",
+  labels: { severity: "critical", quorate_queue_path: "/jobs" },
+  summary: "Queue /jobs has waiting items, and no job has ended for five minutes",
+};
 const lockLost = (reason: string): Alert => ({
   name: "QuorateLeasesLost",
   labels: { severity: "warning", quorate_lease_kind: "lock", quorate_lease_loss_reason: reason },
@@ -86,6 +92,20 @@ const abandonedElection: Scenario = (fleet, repair) =>
     await fleet.until(repair);
     await latch.run((term) => term.ended);
   });
+
+/** The producer is faster than the consumer, which starts in the minute `consumedFrom`. */
+function boundedQueue(fleet: Fleet, maxItems: number, consumedFrom: number): void {
+  fleet.start("a", async ({ client, otel }) => {
+    const queue = new Queue(client, "/jobs", { maxItems });
+    otel.observeQueue(queue);
+    await fleet.until(onset);
+    for (;;) await queue.put(1).then(() => sleep(7_000));
+  });
+  fleet.start("b", async ({ client }) => {
+    await fleet.until(consumedFrom);
+    await new Queue(client, "/jobs").run(() => sleep(23_300));
+  });
+}
 
 function failingLeaders(afterMs: number): Scenario {
   return (fleet, repair) => {
@@ -148,6 +168,7 @@ const rotatedPassword: Scenario = (fleet, repair) => {
 
 /** The third column is the minute of the repair. A lost lease needs none: its alert lasts ten minutes. */
 const incidents: [string, Alert, number, Scenario][] = [
+  ["a queue with maxItems has no consumer", stalled, 12, (fleet, repair) => boundedQueue(fleet, 1_000, repair)],
   ["every run() has returned", noLeader, 6, abandonedElection],
   [
     "the only candidate has died and an observer lives",
@@ -222,6 +243,7 @@ const incidents: [string, Alert, number, Scenario][] = [
 
 /** The second column is the duration in minutes. */
 const routineEvents: [string, number, (fleet: Fleet) => unknown][] = [
+  ["a queue that stays at maxItems while jobs end", 15, (fleet) => boundedQueue(fleet, 3, 0)],
   [
     "a slow deploy that stops each leader in turn",
     22,

@@ -78,6 +78,18 @@ test("check exits with 7 and names the queue that it cannot decide within --time
   ]);
 });
 
+test("check reports a queue with maxItems that receives items and has no consumer", async () => {
+  await using server = await EmbeddedServer.start();
+  await using client = await connect(server.connectString);
+  const queue = new Queue<number>(client, "/jobs", { maxItems: 10 });
+  await queue.put(1);
+  const clock = vi.spyOn(performance, "timeOrigin", "get").mockReturnValue(performance.timeOrigin + 7_200_000);
+  onTestFinished(() => clock.mockRestore());
+  await queue.put(2);
+  const { status, stdout } = await call(["check", "--stalled-after", "1h", "--json"], server);
+  expect([status, JSON.parse(stdout)]).toMatchObject([1, { problems: [{ code: "queue-stalled", path: "/jobs" }] }]);
+});
+
 /** Rejects each key whose value is not a boolean. */
 const flagsSchema = {
   "~standard": {
