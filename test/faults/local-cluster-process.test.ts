@@ -35,6 +35,14 @@ describe.runIf((await providersHere()).includes("process"))("a local cluster of 
     expect(await isFree(Number(cluster.connectString.split(":")[1]))).toBe(true);
   });
 
+  test("create() rejects a directory that has a member's folder, and remove() keeps the folder", async () => {
+    await mkdir(join(directory, "2"));
+    await writeFile(join(directory, "2", "notes"), "mine");
+    await expect(LocalCluster.create(directory, { ...options, nodes: 3 })).rejects.toThrow("2 already exists");
+    await LocalCluster.remove(directory);
+    expect(await readFile(join(directory, "2", "notes"), "utf8")).toBe("mine");
+  });
+
   test("concurrent calls of start() start one server", async () => {
     const cluster = await LocalCluster.create(directory, options);
     await Promise.all([cluster.start(1), cluster.start(1)]);
