@@ -177,11 +177,28 @@ test.each([
   expect(received()).toBe("zk_packets_received\t0");
 });
 
-test("queue work requeues the item if the command cannot be started", async () => {
+test("queue work counts no attempt if the command cannot be started", async () => {
   await call(["queue", "put", "/unrunnable", "1"], server);
-  const result = await call(["queue", "work", "/unrunnable", "--", join(directory, "missing")], server);
-  expect(result).toMatchObject({ status: 127 });
-  expect((await listed("/unrunnable")).stats).toMatchObject({ ready: 1, claimed: 0 });
+  for (const [program, status] of [
+    [join(directory, "missing"), 127],
+    ["", expect.any(Number)],
+  ]) {
+    const result = await call(["queue", "work", "/unrunnable", "--max-attempts", "1", "--", program], server);
+    expect(result).toMatchObject({ status });
+    expect((await listed("/unrunnable")).stats).toMatchObject({ ready: 1, claimed: 0 });
+  }
+});
+
+test("queue work dead-letters an item if SIGTERM ends its last attempt", async () => {
+  skipWithout("POSIX commands");
+  await call(["queue", "put", "/stopped", "1"], server);
+  const file = join(directory, "stopped");
+  const job = ["sh", "-c", ': > "$0"; exec sleep 600', file];
+  const running = new Call(["queue", "work", "/stopped", "--max-attempts", "1", "--", ...job], server);
+  await eventually(() => existsSync(file));
+  running.interrupt("SIGTERM");
+  await running.result;
+  expect((await listed("/stopped")).stats).toMatchObject({ ready: 0, failed: 1 });
 });
 
 /** Drops the response to the next transaction, then expires the session before the client can check the outcome. */
