@@ -167,3 +167,24 @@ describe.skipIf(!isInstalled("script") || !platformHas("/proc"))("on a terminal"
     expect(await running.result).toMatchObject({ status: 0 });
   });
 });
+
+test.each(["SIGTERM", "SIGQUIT"] as const)(
+  "a shell script stops after %s, even if its job exits with 0",
+  async (signal) => {
+    const job = `sh -c 'trap "exit 0" TERM QUIT; ulimit -c 0; echo started; while :; do sleep 0.05; done'`;
+    await using running = new QuorateProcess(["shell"], { ...options, input: `lock /script -- ${job}\npwd\n` });
+    await running.waitForOutput("started");
+    running.kill(signal);
+    expect(await running.result).toMatchObject({ status: signal === "SIGTERM" ? 143 : 131, stdout: "started\n" });
+  },
+);
+
+test("lock opens no debugger on SIGUSR1", async () => {
+  const job = await createJob();
+  const env = { NODE_OPTIONS: "--inspect-port=0" };
+  await using running = new QuorateProcess(["lock", "/usr1", "--", ...job.argv], { ...options, env });
+  using worker = await job.started();
+  running.kill("SIGUSR1");
+  worker.finish();
+  expect(await running.result).toMatchObject({ status: 0, stderr: expect.not.stringContaining("Debugger") });
+});

@@ -14,7 +14,7 @@ export function shell(groups: readonly CommandGroup[]): Command {
       name: "shell",
       summary: "Run commands interactively in one session",
       details:
-        "Accepts the same commands as the command line, and their zkCli.sh names. Ephemeral znodes last until the shell exits. Ctrl-C stops a command, and Ctrl-D exits the shell. If stdin is not a terminal, runs its lines until one fails, and exits with that line's status.",
+        "Accepts the same commands as the command line, and their zkCli.sh names. Ephemeral znodes last until the shell exits. Ctrl-C stops a command, and Ctrl-D exits the shell. If stdin is not a terminal, runs its lines until one fails, and exits with that line's status. A signal such as SIGTERM also ends the script.",
       examples: [
         ["shell --connect zk1:2181", "Tab completes commands and paths"],
         ["shell < setup.txt", "one command per line; # starts a comment"],
