@@ -74,6 +74,13 @@ const secure = (): { readonly connect: string } => ({ connect: ensemble.secureCo
 const doctor = (): string[] => ["doctor", "--admin-port", String(addressOf(ensemble.connectString).port)];
 
 describe("with a real server that requires a client certificate", () => {
+  test("demo connects its workers with TLS", async () => {
+    await using demo = new QuorateProcess(["demo"], { ...secure(), env: byEnvironment() });
+    await demo.waitForOutput("holds the lock");
+    demo.kill("SIGINT");
+    expect(await demo.result).toMatchObject({ status: 130 });
+  });
+
   test("ls, create, get, set, status and doctor work with TLS files from the environment", async () => {
     const options = { ...secure(), env: byEnvironment() };
     await using client = await connect(ensemble.connectString);

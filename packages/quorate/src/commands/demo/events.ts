@@ -1,11 +1,12 @@
 import type { Codec } from "@quorate/config";
-import type { ConnectOptions } from "@quorate/core";
+import type { ConnectionOptions } from "../../cli/connection.ts";
 
 /** The first message to a worker process. */
 export interface WorkerSetup {
   readonly name: string;
   readonly servers: string;
-  readonly options: ConnectOptions;
+  /** The flags, because the options of `connect()` for TLS and Kerberos have functions, which cannot be sent. */
+  readonly options: ConnectionOptions;
   /** The root of all znodes of the demo. */
   readonly root: string;
   readonly port: number;

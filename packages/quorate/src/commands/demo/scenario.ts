@@ -1,8 +1,9 @@
 import { ConfigWatcher } from "@quorate/config";
-import type { Client, ConnectOptions } from "@quorate/core";
+import type { Client } from "@quorate/core";
 import { pause } from "@quorate/core/internal";
 import { Group } from "@quorate/liveness";
 import { type Service, ServiceRegistry } from "@quorate/registry";
+import type { ConnectionOptions } from "../../cli/connection.ts";
 import type { Output } from "../../cli/output.ts";
 import { Display } from "./display.ts";
 import { firstSettings, paths, serviceName, settingsCodec, type WorkerEvent } from "./events.ts";
@@ -12,7 +13,7 @@ export interface ScenarioOptions {
   readonly out: Output;
   readonly client: Client;
   readonly servers: string;
-  readonly connectOptions: ConnectOptions;
+  readonly connectOptions: ConnectionOptions;
   readonly root: string;
   readonly signal: AbortSignal;
 }

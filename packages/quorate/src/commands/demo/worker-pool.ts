@@ -40,8 +40,7 @@ export class WorkerPool {
   }
 
   start(name: string): DemoWorker {
-    // Advanced serialization, because JSON cannot carry certificates as bytes.
-    const child = fork(workerFile, [], { serialization: "advanced", stdio: ["ignore", "ignore", "inherit", "ipc"] });
+    const child = fork(workerFile, [], { stdio: ["ignore", "ignore", "inherit", "ipc"] });
     const blank = { isUp: false, lock: "starts", token: "", leads: false, greeting: "", end: undefined } as const;
     const worker: DemoWorker = { name, pid: child.pid ?? 0, ...blank };
     this.workers.push(worker);

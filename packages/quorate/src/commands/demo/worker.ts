@@ -10,6 +10,7 @@ import { LeaderLatch } from "@quorate/leader";
 import { Group } from "@quorate/liveness";
 import { Mutex } from "@quorate/lock";
 import { ServiceRegistry } from "@quorate/registry";
+import { connectOptionsOf } from "../../cli/connection.ts";
 import {
   type DemoSettings,
   firstSettings,
@@ -64,7 +65,7 @@ async function watchSettings(config: ConfigWatcher<DemoSettings>): Promise<void>
 
 async function runWorker(setup: WorkerSetup): Promise<void> {
   const { name, root, port } = setup;
-  await using client = await connect(setup.servers, { ...setup.options, logger: false });
+  await using client = await connect(setup.servers, { ...(await connectOptionsOf(setup.options)), logger: false });
   await using _member = await new Group(client, paths.group(root)).join(name);
   const registry = new ServiceRegistry(client, { basePath: paths.services(root) });
   await using _registration = await registry.register({ name: serviceName, id: name, address: "127.0.0.1", port });
