@@ -130,3 +130,10 @@ test("alive lists the readable members and warns about an unreadable one", async
     stderr: "warning: no permission to read /crew/hidden\n",
   });
 });
+
+test("export skips /zookeeper only without a chroot", async () => {
+  await client.create("/tenant/zookeeper/hosts", null, { parents: true });
+  const { stdout } = await call(["export"], { connectString: `${server.connectString}/tenant` });
+  expect(stdout).toContain('"zookeeper/hosts"');
+  expect(JSON.parse((await call(["export", "/zookeeper"], server)).stdout)).toMatchObject({ nodes: [] });
+});
