@@ -36,9 +36,9 @@ async function kept(): Promise<number[]> {
   return versions.map(({ text }) => Number(text)).toReversed();
 }
 
-async function exportOf(root: string, nodes: Readonly<Record<string, string>>): Promise<string> {
+async function exportOf(root: string, nodes: Readonly<Record<string, string>>, acl?: string[]): Promise<string> {
   const file = join(directory, "tree.json");
-  const list = Object.entries(nodes).map(([path, data]) => ({ path, data }));
+  const list = Object.entries(nodes).map(([path, data]) => ({ path, data, acl }));
   await writeFile(file, JSON.stringify({ format: "quorate-tree-1", root, nodes: list }));
   return file;
 }
@@ -139,7 +139,9 @@ test("import names the znodes that it wrote if it stops midway", async () => {
   const file = await exportOf("/t", { fixed: "1", new: "1", old: "1", "new/child": "1" });
   expect(await quorate("import", file, "--overwrite")).toMatchObject({
     status: 5,
-    stderr: expect.stringContaining("stopped after 1 created (/t/new), 1 updated (/t/old)"),
+    stderr: expect.stringContaining(
+      "stopped after 1 created (/t/new), 1 updated (/t/old); a repeated import does not restore",
+    ),
   });
   expect(await client.children("/t/new")).toEqual([]);
 });
@@ -189,4 +191,28 @@ test("a short --timeout of lock does not end the check of the path", async () =>
   await using _lease = await new Mutex(client, "/lock", { id: "ada" }).acquire();
   const called = await quorate("lock", "/lock", "--timeout", "1ms", "--", "true");
   expect(called).toMatchObject({ status: 124, stderr: expect.not.stringContaining("check") });
+});
+
+const digest = (byte: number): string => `digest:ops:${Buffer.alloc(20, byte).toString("base64")}:cdrwa`;
+
+test.each([
+  [true, ["world:anyone:cdrwa"], [digest(1)]],
+  [true, ["world:anyone:r"], ["world:anyone:cdrwa"]],
+  [true, ["world:anyone:r"], ["world:anyone:r", digest(1)]],
+  [true, ["world:anyone:ra", digest(1)], ["world:anyone:ra", digest(2)]],
+  [false, ["world:anyone:r", digest(1)], [digest(1), "world:anyone:r"]],
+  [false, ["world:anyone:ra", digest(1)], ["world:anyone:ar", "digest:ops:x:cdrwa"]],
+  [false, ["world:anyone:r"], undefined],
+])("import warns (%s) if a znode has the ACL %j and the export has %j", async (warns, stored, exported) => {
+  await quorate("import", await exportOf("/t", { "": "1" }, stored));
+  const { status, stderr } = await quorate("import", await exportOf("/t", { "": "1" }, exported));
+  expect([status, stderr.includes("keep their ACL")]).toEqual([0, warns]);
+});
+
+test("import ignores the data of a chroot's root, and warns of its ACL", async () => {
+  await client.create("/app", "old");
+  const file = await exportOf("/", { "": "new" }, ["world:anyone:r"]);
+  const result = await call(["import", file, "--overwrite"], { connectString: `${server.connectString}/app` });
+  expect(await textAt("/app")).toBe("old");
+  expect(result).toMatchObject({ status: 0, stderr: expect.stringContaining("keep their ACL") });
 });
