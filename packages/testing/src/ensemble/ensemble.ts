@@ -39,6 +39,9 @@ export interface StartMemberOptions {
  *
  * If the process or thread that started the ensemble ends without `close()`, a watchdog process removes the servers.
  *
+ * Await each `start()`, `stop()`, `kill()` or `restart()` of a member before the next call for that member. If calls
+ * overlap, one of them may have no effect.
+ *
  * @example
  * ```ts
  * await using ensemble = await ZooKeeperEnsemble.start({ nodes: 3 });
