@@ -202,6 +202,8 @@ test.each([
   [true, ["world:anyone:ra", digest(1)], ["world:anyone:ra", digest(2)]],
   [false, ["world:anyone:r", digest(1)], [digest(1), "world:anyone:r"]],
   [false, ["world:anyone:ra", digest(1)], ["world:anyone:ar", "digest:ops:x:cdrwa"]],
+  [false, ["world:anyone:r", digest(1)], ["world:anyone:r", "auth::cdrwa"]],
+  [true, ["world:anyone:cdrwa"], ["auth::cdrwa"]],
   [false, ["world:anyone:r"], undefined],
 ])("import warns (%s) if a znode has the ACL %j and the export has %j", async (warns, stored, exported) => {
   await quorate("import", await exportOf("/t", { "": "1" }, stored));

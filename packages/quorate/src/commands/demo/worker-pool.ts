@@ -40,7 +40,8 @@ export class WorkerPool {
   }
 
   start(name: string): DemoWorker {
-    const child = fork(workerFile, [], { stdio: ["ignore", "ignore", "inherit", "ipc"] });
+    // A worker reads the credential files itself, and one of them may be /dev/stdin.
+    const child = fork(workerFile, [], { stdio: ["inherit", "ignore", "inherit", "ipc"] });
     const blank = { isUp: false, lock: "starts", token: "", leads: false, greeting: "", end: undefined } as const;
     const worker: DemoWorker = { name, pid: child.pid ?? 0, ...blank };
     this.workers.push(worker);
