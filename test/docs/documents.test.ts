@@ -100,6 +100,10 @@ test("the manual's index starts with a guide of eleven pages and at most 17,800 
   expect(words, "move rare cases to a page outside the guide").toBeLessThanOrEqual(17_800);
 });
 
+test("the upgrade guide has at most 2,800 words", () => {
+  expect(countAllWords(readFileSync("docs/reference/upgrading.md", "utf8"))).toBeLessThanOrEqual(2_800);
+});
+
 test("sections() returns the links in list items, and ignores those in prose", () => {
   const index = [
     "## Listed",
@@ -118,9 +122,9 @@ test("the README of the examples names every example", () => {
   expect(new Set(named)).toEqual(new Set(files.match(/^examples\/[^/]+/gm)));
 });
 
-test("the manual's index links to every page, except decisions and older upgrade steps", () => {
+test("the manual's index links to every page, except decisions", () => {
   const index = documents().find(({ path }) => path === "docs/README.md");
   const linked = (index === undefined ? [] : links(index)).map(({ file }) => `docs/${file}`);
-  const pages = documents().filter(({ path }) => /^docs\/(?!README|internals\/adr\/|.*upgrading-older)/.test(path));
+  const pages = documents().filter(({ path }) => /^docs\/(?!README|internals\/adr\/)/.test(path));
   expect(pages.map(({ path }) => path).filter((path) => !linked.includes(path))).toEqual([]);
 });
