@@ -34,6 +34,7 @@ export { IdGenerator, type IdGeneratorOptions } from "./ids/id-generator.ts";
 export { WorkerId, type WorkerIdOptions } from "./ids/worker-id.ts";
 export type { FailedItem, FailedItems } from "./queue/failed-items.ts";
 export { type ItemName, jobIdOf, parseItemName } from "./queue/item-name.ts";
+export { countRemovedItems } from "./queue/layout.ts";
 export { decodeConsumerId, type ItemHolder, type ListedItem, type SeenItem } from "./queue/listed-item.ts";
 export type {
   ConsumeOptions,

@@ -12,7 +12,7 @@ import { catchNoAuth, joinPath } from "@quorate/core/internal";
 /** The paths of a queue's znodes. */
 export class Layout {
   readonly root: string;
-  /** The directory of the items, one znode each. Its version counts the retries that recreated an item. */
+  /** The directory of the items, one znode each. Its version counts retries: see `countRemovedItems()`. */
   readonly items: string;
   /** The directory of the claims: one ephemeral znode for each item that a consumer holds, under the item's name. */
   readonly claims: string;
@@ -54,6 +54,17 @@ export class Layout {
       await this.ensure(session, directory);
     }
   }
+}
+
+/**
+ * A queue's progress, from the stat of `items`. `cversion` counts creations and deletions, as an int32 that wraps.
+ * A retry recreates its item and sets `items`, so `version` takes it out of the count. Only a retry should set `items`:
+ * any other set looks like progress, as that of `QueueClock` at a hard quota does.
+ *
+ * @internal
+ */
+export function countRemovedItems({ cversion, numChildren, version }: Stat): number {
+  return (cversion - numChildren - 2 * version) >>> 1;
 }
 
 async function makeDirectory(

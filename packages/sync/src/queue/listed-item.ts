@@ -6,7 +6,7 @@ import type { QueueClock } from "./clock.ts";
 import { readDetails } from "./details.ts";
 import { attemptsSoFar, compareItems, type ItemName, itemId, jobIdOf, parseItemName } from "./item-name.ts";
 import { keyRecordPath } from "./keys.ts";
-import type { Layout } from "./layout.ts";
+import { countRemovedItems, type Layout } from "./layout.ts";
 import type { QueueProgress, QueueStats } from "./options.ts";
 
 /** An item that was read without being claimed. */
@@ -141,9 +141,7 @@ export async function readProgress(client: Client, layout: Layout, callOptions: 
     countItems(client, layout, callOptions),
     client.exists(layout.items, callOptions),
   ]);
-  // `cversion` counts creations and deletions of children, as an int32 that wraps. `version` counts retries.
-  const { cversion = 0, numChildren = 0, version = 0 } = directory ?? {};
-  return { ...stats, waiting, removed: (cversion - numChildren - 2 * version) >>> 1 };
+  return { ...stats, waiting, removed: directory === undefined ? 0 : countRemovedItems(directory) };
 }
 
 export async function countItems(

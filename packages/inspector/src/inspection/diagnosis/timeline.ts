@@ -1,4 +1,5 @@
 import type { CachedNode } from "@quorate/core";
+import { countRemovedItems } from "@quorate/sync";
 
 const resolutionMs = 100;
 
@@ -13,12 +14,9 @@ interface Write {
   readonly ms: number;
 }
 
-/**
- * The number of children that a znode has lost. The `cversion` counts creations and deletions, as an int32 that wraps.
- * A queue's retry recreates its item, so it does not count: the version of `items` is the number of retries.
- */
-export function deletionsIn({ path, stat: { cversion, numChildren, version } }: CachedNode): number {
-  return (cversion - numChildren - (path.endsWith("/items") ? 2 * version : 0)) >>> 1;
+/** The number of children that a znode has lost. `cversion` counts creations and deletions, as an int32 that wraps. */
+export function deletionsIn({ path, stat }: CachedNode): number {
+  return path.endsWith("/items") ? countRemovedItems(stat) : (stat.cversion - stat.numChildren) >>> 1;
 }
 
 /**
