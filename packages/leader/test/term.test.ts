@@ -32,18 +32,18 @@ describe("LatchTerm", () => {
     loss.abort(new LeaseLostError("gone", { reason: "node-deleted" }));
     const late = new LatchTerm(lease(), "/l");
     expect(late.signal.reason).toMatchObject({ reason: "node-deleted" });
-    expect([late.isHeld, late.isLost]).toEqual([false, true]);
+    expect([late.isHeld, late.mustStop]).toEqual([false, true]);
     await late.ended;
   });
 
   it("ends with the same error when its lease is lost", async () => {
     const ended = trackSettled(term.ended);
     await flushMicrotasks();
-    expect([ended.state, term.isHeld, term.isLost]).toEqual(["pending", true, false]);
+    expect([ended.state, term.isHeld, term.mustStop]).toEqual(["pending", true, false]);
     const error = new LeaseLostError("gone", { reason: "session-ended" });
     loss.abort(error);
     await flushMicrotasks();
-    expect([ended.state, term.isHeld, term.isLost, term.signal.reason]).toEqual(["done", false, true, error]);
+    expect([ended.state, term.isHeld, term.mustStop, term.signal.reason]).toEqual(["done", false, true, error]);
   });
 
   it("resign() marks the term as not held and aborts the signal before it releases the lease", async () => {
@@ -53,13 +53,13 @@ describe("LatchTerm", () => {
       expect(() => term.assertHeld()).toThrow(expect.objectContaining({ code: "LEASE_LOST", reason: "released" }));
     });
     await term.resign();
-    expect([seen, releases, term.isLost]).toEqual([[0, false], 1, true]);
+    expect([seen, releases, term.mustStop]).toEqual([[0, false], 1, true]);
   });
 
   it("release() ends the term without aborting the signal", async () => {
     const ended = trackSettled(term.ended);
     await term.release();
     await flushMicrotasks();
-    expect([ended.state, term.signal.aborted, term.isLost, releases]).toEqual(["done", false, false, 1]);
+    expect([ended.state, term.signal.aborted, term.mustStop, releases]).toEqual(["done", false, false, 1]);
   });
 });
