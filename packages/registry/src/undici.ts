@@ -1,11 +1,7 @@
 import type { ServiceSource } from "./discovery/discovery.ts";
 import { checkRuntime } from "./undici/check-runtime.ts";
-import {
-  type ComposedDispatcher,
-  type DispatcherOptions,
-  type FetchDispatcher,
-  ServiceDispatcher,
-} from "./undici/service-dispatcher.ts";
+import type { ComposedDispatcher, FetchDispatcher } from "./undici/compatibility.ts";
+import { type DispatcherOptions, ServiceDispatcher } from "./undici/service-dispatcher.ts";
 
 export type { ComposedDispatcher, DispatcherOptions, FetchDispatcher, ServiceDispatcher };
 

@@ -25,9 +25,16 @@ export class OriginPools {
   readonly #pools = new Map<string, OriginPool>();
   /** Set after the end. It rejects requests with undici's own errors. */
   #ended: Agent | undefined;
+  readonly #options: { readonly dispatcher?: Dispatcher | undefined };
+
+  /** @param options its `dispatcher` replaces all pools, and is never closed */
+  constructor(options: { readonly dispatcher?: Dispatcher | undefined }) {
+    this.#options = options;
+  }
 
   acquire(origin: string, canFailOver = false): PoolUse {
-    if (this.#ended !== undefined) return { dispatcher: this.#ended, release() {} };
+    const { dispatcher = this.#ended } = this.#options;
+    if (dispatcher !== undefined) return { dispatcher, release() {} };
     const key = keyOf(origin, canFailOver);
     const pool = this.#pools.get(key) ?? this.#open(key, canFailOver ? this.#failoverAgent(origin) : new Agent());
     pool.requests++;

@@ -1,6 +1,7 @@
 import type { Dispatcher } from "undici";
 import * as undici from "undici";
 import type { ServiceInstance } from "../entry/service-instance.ts";
+import { failRequest } from "./compatibility.ts";
 import { type Handler, type Observer, observed } from "./observed-handler.ts";
 import { isAbortOf, signalOf, WaitingRequests } from "./waiting-requests.ts";
 
@@ -20,9 +21,7 @@ export interface TlsRequest {
   readonly name: string;
   readonly request: Dispatcher.DispatchOptions;
   readonly handler: Handler;
-  dispatch(request: Dispatcher.DispatchOptions, handler: Handler): boolean;
-  /** Fails the request before it has started. */
-  fail(error: Error, isAborted?: boolean): void;
+  readonly sender: Pick<Dispatcher, "dispatch">;
 }
 
 /** The first request to an instance, which finds out the name to verify. */
@@ -58,7 +57,7 @@ export class ServerNames {
         // A timeout that passed before the call must not count against the instance, so undici rejects that request.
         signal: signal?.aborted === true ? undefined : signal,
         send: (error) => this.#resume(tls, probe.tls, error, earlier),
-        reject: (error, isAborted) => tls.fail(error, isAborted),
+        reject: (error, isAborted) => failRequest(tls.handler, error, isAborted),
       });
     } else if (this.#usesUrlName.has(tls.instance)) {
       this.#send(tls);
@@ -93,17 +92,17 @@ export class ServerNames {
   #resume(tls: TlsRequest, probe: TlsRequest, error: Error | undefined, earlier: Error | undefined): void {
     if (error === undefined || tls.instance !== probe.instance || isCausedByRequest(probe.request, error)) {
       this.dispatch(tls, earlier);
-    } else if (failsWaitingRequest(error, earlier)) tls.fail(error);
+    } else if (failsWaitingRequest(error, earlier)) failRequest(tls.handler, error);
     else if (earlier === undefined) this.dispatch(tls, error);
     else this.#send(tls);
   }
 
   /** @param settled called when the request starts, and when it ends */
-  #send({ instance, name, request, handler, dispatch, fail }: TlsRequest, settled?: (error?: Error) => void): void {
+  #send({ instance, name, request, handler, sender }: TlsRequest, settled?: (error?: Error) => void): void {
     const known = this.#usesUrlName.get(instance);
     const giveUp = (error: Error): void => {
       settled?.(error);
-      fail(error);
+      failRequest(handler, error);
     };
     const attempt = (usesUrlName: boolean, onFailure: (error: Error) => void): void => {
       const observer: Observer = {
@@ -122,7 +121,7 @@ export class ServerNames {
       };
       const options = usesUrlName ? { ...request, servername: name } : request;
       try {
-        dispatch(options, observed(handler, observer));
+        sender.dispatch(options, observed(handler, observer));
       } catch (error) {
         giveUp(error as Error);
       }

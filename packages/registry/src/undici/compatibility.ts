@@ -1,0 +1,63 @@
+import type { Dispatcher } from "undici";
+import * as undici from "undici";
+import type { Handler } from "./observed-handler.ts";
+
+/**
+ * undici 8 accepts only its own kind of handler, so this wraps the legacy handlers that the global `fetch` of Node.js
+ * 24 and earlier passes.
+ */
+export function adapted(dispatcher: DispatchTarget, handler: Handler): DispatchTarget {
+  const { Dispatcher1Wrapper: Wrapper } = undici as {
+    readonly Dispatcher1Wrapper?: new (_: DispatchTarget) => Dispatcher;
+  };
+  return Wrapper === undefined || "onRequestStart" in handler ? dispatcher : new Wrapper(dispatcher);
+}
+
+/**
+ * The outermost interceptor. Those of undici 8 never call an older handler, so its request would neither abort nor end.
+ */
+export const adaptHandlers: Interceptor = (dispatch) => (request, handler) =>
+  adapted({ dispatch }, handler).dispatch(request, handler);
+
+type DispatchTarget = Pick<Dispatcher, "dispatch">;
+export type Interceptor = Parameters<Dispatcher["compose"]>[number];
+
+/**
+ * The type that the global `fetch` expects as its `dispatcher`. `@types/node` takes it from its own copy of undici's
+ * types, which differs from those of any other version of undici.
+ */
+export type FetchDispatcher = RequestInit extends { dispatcher?: infer Expected } ? NonNullable<Expected> : unknown;
+
+/** The result of `ServiceDispatcher.compose()`. */
+export interface ComposedDispatcher extends Dispatcher, AsyncDisposable {
+  compose(interceptors: Interceptor[]): ComposedDispatcher & FetchDispatcher;
+  compose(...interceptors: Interceptor[]): ComposedDispatcher & FetchDispatcher;
+}
+
+/** undici 6 composes into a new object, which forwards only `close()` and `destroy()`. */
+export function disposable(composed: Dispatcher): ComposedDispatcher & FetchDispatcher {
+  if (Symbol.asyncDispose in composed) return composed as ComposedDispatcher & FetchDispatcher;
+  const compose = composed.compose.bind(composed);
+  Object.assign(composed, {
+    [Symbol.asyncDispose]: () => composed.close(),
+    compose: (...interceptors: Interceptor[] | [Interceptor[]]) => disposable(compose(interceptors.flat())),
+  });
+  return composed as ComposedDispatcher & FetchDispatcher;
+}
+
+/** @param isAborted stops interceptors from retrying the request */
+export function failRequest(handler: Handler, error: Error, isAborted = false): void {
+  // Versions of undici before 7 use this name, and `fetch` has kept it for longer.
+  if (handler.onResponseError === undefined) (handler as { onError?(error: Error): void }).onError?.(error);
+  else handler.onResponseError(isAborted ? { ...noController, aborted: true, reason: error } : noController, error);
+}
+
+/** A placeholder controller for a request that never started. */
+const noController = {
+  aborted: false,
+  paused: false,
+  reason: null,
+  pause(): void {},
+  resume(): void {},
+  abort(): void {},
+} as unknown as Dispatcher.DispatchController;
