@@ -9,23 +9,23 @@ const maxGap = 2_000;
 const maxPaddingBytes = 128 * 1024;
 const bytesPerWrite = 32;
 
-/**
- * Adds the writes that take a znode from version `from` to version `to`; the last one carries the data. ZooKeeper
- * cannot set a version, it only counts writes. Readers never see the intermediate writes. Adds a single write if the
- * gap is too wide or `to` is not above `from`.
- *
- * @returns the znode's new version, and the index of the last write among those added
- */
-export function setAtVersion(
-  transaction: Transaction,
-  path: string,
-  data: Uint8Array,
-  { from, to }: { readonly from: number; readonly to: number },
-): { readonly version: number; readonly index: number } {
+/** Takes a znode from version `from` to `version`. ZooKeeper cannot set a version, it only counts writes. */
+export interface VersionStep {
+  readonly from: number;
+  /** The number of empty writes before the one that carries the data. Readers never see them. */
+  readonly padding: number;
+  readonly version: number;
+}
+
+/** The step to version `to`, or a single write if the gap is too wide or `to` is not above `from`. */
+export function versionStep(path: string, from: number, to: number): VersionStep {
   const gap = to - from - 1;
   const fits = gap > 0 && gap <= maxGap && gap * (bytesPerWrite + Buffer.byteLength(path)) <= maxPaddingBytes;
   const padding = fits ? gap : 0;
-  for (let index = 0; index < padding; index++) transaction.set(path, null, { version: from + index });
-  transaction.set(path, data, { version: from + padding });
-  return { version: (from + padding + 1) | 0, index: padding };
+  return { from, padding, version: (from + padding + 1) | 0 };
+}
+
+export function setAtVersion(transaction: Transaction, path: string, data: Uint8Array, step: VersionStep): void {
+  for (let index = 0; index < step.padding; index++) transaction.set(path, null, { version: step.from + index });
+  transaction.set(path, data, { version: step.from + step.padding });
 }
