@@ -1,6 +1,6 @@
 import { type Logger } from "@quorate/core";
 import { isWithin, roundedKeys, warnOfRounding } from "@quorate/core/internal";
-import { type ConfigFormat } from "../class-instances.ts";
+import { type ConfigFormat } from "../config-format.ts";
 import { type SnapshotNode } from "./snapshot.ts";
 
 const maxWarnedZnodes = 10;

@@ -1,8 +1,8 @@
 import { type Schema } from "@quorate/core/internal";
 import { TypedValue } from "@quorate/core/recipe";
-import { ConfigFormat } from "../../src/class-instances.ts";
 import type { CodecName } from "../../src/codecs.ts";
 import { loadCodec } from "../../src/codecs.ts";
+import { ConfigFormat } from "../../src/config-format.ts";
 import { ConfigInvalidError } from "../../src/errors.ts";
 import { planEdit, planUpdate } from "../../src/writing/plan-update.ts";
 
