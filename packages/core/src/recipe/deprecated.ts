@@ -207,7 +207,13 @@ export {
   isStoredIn,
   /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
   type WriteOutcome as Fate,
-} from "./compare-and-set.ts";
+} from "./compare-and-set/compare-and-set.ts";
+export {
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  type Present,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  type Write,
+} from "./compare-and-set/typed-value.ts";
 export {
   /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
   DeletionWatch,
@@ -266,12 +272,6 @@ export {
   /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
   seenZxid,
 } from "./session-reads.ts";
-export {
-  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
-  type Present,
-  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
-  type Write,
-} from "./typed-value.ts";
 export {
   /** @deprecated Use `AcquireLeaseOptions`. */
   type AcquireLeaseOptions as FirstInLineOptions,

@@ -17,7 +17,13 @@ export {
   isConflict,
   readNewest,
   type WriteResult,
-} from "./compare-and-set.ts";
+} from "./compare-and-set/compare-and-set.ts";
+export {
+  type InvalidValueDetails,
+  InvalidValueError,
+  TypedValue,
+  type TypedValueOptions,
+} from "./compare-and-set/typed-value.ts";
 export * from "./deprecated.ts";
 export { type KeepOptions } from "./keep-alive/options.ts";
 export { EphemeralNode, keepAlive } from "./keep-alive.ts";
@@ -25,7 +31,6 @@ export { CompositeLease } from "./lease/composite-lease.ts";
 export { type Lease } from "./lease/lease.ts";
 export { NodeLease, type NodeLeaseOptions } from "./lease/node-lease.ts";
 export { type RetryTransientOptions, retryAcrossSessions, retryInSession, retryTransient } from "./retry.ts";
-export { type InvalidValueDetails, InvalidValueError, TypedValue, type TypedValueOptions } from "./typed-value.ts";
 export { type AcquireLeaseOptions, acquireLease } from "./wait-queue/acquire.ts";
 export { type Contender, sortContenders } from "./wait-queue/contender-names.ts";
 export { type WaitQueue } from "./wait-queue/wait-queue.ts";

@@ -6,7 +6,7 @@ import { statAt } from "../../operations/transaction.ts";
 import type { Session } from "../../session/session.ts";
 import { joinPath } from "../../znode/path.ts";
 import { unlessAborted } from "../cleanup.ts";
-import { isStoredIn } from "../compare-and-set.ts";
+import { isStoredIn } from "../compare-and-set/compare-and-set.ts";
 import { retryInSession } from "../retry.ts";
 import { type Creation, isSessionBound } from "./options.ts";
 

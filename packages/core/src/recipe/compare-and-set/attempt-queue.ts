@@ -1,6 +1,6 @@
-import { WaiterQueue } from "../async/waiter-queue.ts";
-import { isConnectionOrSessionLoss } from "../errors/outcome.ts";
-import { timers } from "../time/timers.ts";
+import { WaiterQueue } from "../../async/waiter-queue.ts";
+import { isConnectionOrSessionLoss } from "../../errors/outcome.ts";
+import { timers } from "../../time/timers.ts";
 
 /**
  * After this time the next attempt starts anyway: the callback may be slow, or may be waiting for another change to the

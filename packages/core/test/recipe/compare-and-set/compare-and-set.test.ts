@@ -1,21 +1,21 @@
 import { ErrorCode, type Stat } from "@quorate/protocol";
 import { describe, expect, it, vi } from "vitest";
-import { unknownStat } from "../../src/cache/cached-node.ts";
-import type { Client } from "../../src/client/client.ts";
-import { AbortedError, ConnectionLossError } from "../../src/errors/client-errors.ts";
-import { errorFromServer } from "../../src/errors/server-errors.ts";
-import { beforeLateWrite, type InternalCallOptions } from "../../src/operations/request-executor.ts";
-import type { Znode } from "../../src/operations/znode-types.ts";
+import { unknownStat } from "../../../src/cache/cached-node.ts";
+import type { Client } from "../../../src/client/client.ts";
+import { AbortedError, ConnectionLossError } from "../../../src/errors/client-errors.ts";
+import { errorFromServer } from "../../../src/errors/server-errors.ts";
+import { beforeLateWrite, type InternalCallOptions } from "../../../src/operations/request-executor.ts";
+import type { Znode } from "../../../src/operations/znode-types.ts";
 import {
   type CompareAndSetOptions,
   compareAndSet,
   conflictBackoffMs,
   isStoredIn,
   readNewest,
-} from "../../src/recipe/compare-and-set.ts";
-import { isFresh, markFresh } from "../../src/recipe/write-base.ts";
-import { openAcl } from "../../src/znode/acl.ts";
-import { clientForEach } from "../support/client-for-each.ts";
+} from "../../../src/recipe/compare-and-set/compare-and-set.ts";
+import { isFresh, markFresh } from "../../../src/recipe/compare-and-set/write-base.ts";
+import { openAcl } from "../../../src/znode/acl.ts";
+import { clientForEach } from "../../support/client-for-each.ts";
 
 const znode = (text: string, version: number, czxid = 1n): Znode => ({
   data: Buffer.from(text),

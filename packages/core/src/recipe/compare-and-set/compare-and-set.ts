@@ -1,17 +1,17 @@
 import { type Acl, ErrorCode, type Stat } from "@quorate/protocol";
-import type { CallOptions } from "../async/deadline.ts";
-import type { Client } from "../client/client.ts";
-import { isTransientAcrossSessions } from "../errors/classify.ts";
-import { AbortedError } from "../errors/client-errors.ts";
-import { asNotApplied, isResponseLost, isServerUnavailable } from "../errors/outcome.ts";
-import { BadVersionError, ignoreNoNode, NodeExistsError, NoNodeError } from "../errors/server-errors.ts";
-import { quorumRead } from "../operations/quorum-read.ts";
-import { beforeLateWrite, type InternalCallOptions } from "../operations/request-executor.ts";
-import type { Znode } from "../operations/znode-types.ts";
-import { type BackoffOptions, backoffMs } from "../retry/backoff.ts";
-import type { Session } from "../session/session.ts";
-import { checkClient } from "./check-client.ts";
-import { backOff } from "./retry.ts";
+import type { CallOptions } from "../../async/deadline.ts";
+import type { Client } from "../../client/client.ts";
+import { isTransientAcrossSessions } from "../../errors/classify.ts";
+import { AbortedError } from "../../errors/client-errors.ts";
+import { asNotApplied, isResponseLost, isServerUnavailable } from "../../errors/outcome.ts";
+import { BadVersionError, ignoreNoNode, NodeExistsError, NoNodeError } from "../../errors/server-errors.ts";
+import { quorumRead } from "../../operations/quorum-read.ts";
+import { beforeLateWrite, type InternalCallOptions } from "../../operations/request-executor.ts";
+import type { Znode } from "../../operations/znode-types.ts";
+import { type BackoffOptions, backoffMs } from "../../retry/backoff.ts";
+import type { Session } from "../../session/session.ts";
+import { checkClient } from "../check-client.ts";
+import { backOff } from "../retry.ts";
 import { isFresh, isSameWrite, markFresh, readBase, ZnodeReplacedError } from "./write-base.ts";
 
 /** The options of {@link compareAndSet}. */

@@ -1,9 +1,9 @@
 import { QuorateError, type Stat } from "@quorate/protocol";
-import type { CallOptions } from "../async/deadline.ts";
-import type { Client } from "../client/client.ts";
-import { ignoreNoNode } from "../errors/server-errors.ts";
-import type { Znode } from "../operations/znode-types.ts";
-import { timers } from "../time/timers.ts";
+import type { CallOptions } from "../../async/deadline.ts";
+import type { Client } from "../../client/client.ts";
+import { ignoreNoNode } from "../../errors/server-errors.ts";
+import type { Znode } from "../../operations/znode-types.ts";
+import { timers } from "../../time/timers.ts";
 
 /**
  * The base of a compare-and-set is the state of the znode that the new value was computed from. The server compares

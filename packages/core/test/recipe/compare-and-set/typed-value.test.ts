@@ -1,8 +1,8 @@
 /* oxlint-disable typescript/no-deprecated -- tests the deprecated names */
 import { expect, test } from "vitest";
-import { InvalidValueError, TypedValue } from "../../src/recipe/typed-value.ts";
-import { builtInCodecs } from "../../src/value/codecs.ts";
-import { Format } from "../../src/value/format.ts";
+import { InvalidValueError, TypedValue } from "../../../src/recipe/compare-and-set/typed-value.ts";
+import { builtInCodecs } from "../../../src/value/codecs.ts";
+import { Format } from "../../../src/value/format.ts";
 
 class InvalidError extends InvalidValueError {
   readonly code = "SHARED_VALUE_INVALID";
