@@ -18,7 +18,7 @@ export { ChildrenCache, NodeCache, TreeCache } from "./cache/znode-cache.ts";
 export type { Auth } from "./client/auth.ts";
 export { Client } from "./client/client.ts";
 export { connect } from "./client/connect.ts";
-export { type ConnectString, formatServer, parseConnectString } from "./client/connect-string.ts";
+export { type ConnectString, parseConnectString } from "./client/connect-string.ts";
 export type { ConnectionState } from "./client/connection-state.ts";
 export type { ConnectOptions } from "./client/options.ts";
 export * from "./deprecated.ts";
@@ -39,6 +39,7 @@ export type {
   ServerVersion,
   WatchEvent,
 } from "./driver/driver.ts";
+export { formatServer } from "./driver/driver.ts";
 export type { SaslConversation, SaslMechanism, SaslTarget } from "./driver/sasl-mechanism.ts";
 export type { TlsOptions } from "./driver/tls-options.ts";
 export {

@@ -1,5 +1,5 @@
-import type { ServerAddress } from "../driver/driver.ts";
-import { type ConnectString, formatServer } from "./connect-string.ts";
+import { formatServer, type ServerAddress } from "../driver/driver.ts";
+import { type ConnectString } from "./connect-string.ts";
 
 /** The servers that a client may use. */
 export class Servers {

@@ -1,12 +1,11 @@
 import { onAbort } from "../async/abort.ts";
 import { Notifier } from "../async/notifier.ts";
-import type { ServerAddress } from "../driver/driver.ts";
+import { formatServer, type ServerAddress } from "../driver/driver.ts";
 import { isError } from "../runtime/realm.ts";
 import { peekState } from "../session/peek.ts";
 import type { SessionCore } from "../session/session-core.ts";
 import { timers } from "../time/timers.ts";
 import { findService } from "../transport/service-records.ts";
-import { formatServer } from "./connect-string.ts";
 import type { ConnectionState } from "./connection-state.ts";
 import type { Servers } from "./servers.ts";
 

@@ -2,6 +2,7 @@ import { checkOptions, defineOptions, type OptionNames } from "../arguments/argu
 import { checkNumber, invalidArgument } from "../arguments/ranges.ts";
 import { type CallTarget, InvalidArgumentError } from "../errors/client-errors.ts";
 import { type RandomSource, systemRandom } from "../runtime/random.ts";
+import { maxDelayMs } from "../time/timers.ts";
 
 export interface BackoffOptions {
   /** The delay before the first retry, without jitter. */
@@ -41,9 +42,6 @@ export interface Backoff {
 }
 
 const backoffNames: OptionNames<Backoff> = defineOptions({ initialMs: true, maxMs: true });
-
-/** The longest delay of a timer. */
-const maxDelayMs = 2 ** 31 - 1;
 
 /**
  * Validates a `backoff` option and applies its defaults.

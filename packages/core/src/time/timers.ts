@@ -129,7 +129,7 @@ export function hasFakeImmediates(): boolean {
 }
 
 /** Node.js fires a timer immediately if its delay is longer than this. */
-const maxDelayMs = 2 ** 31 - 1;
+export const maxDelayMs: number = 2 ** 31 - 1;
 
 export function clampDelay(delayMs: number): number {
   return Math.min(Math.max(delayMs, 0), maxDelayMs);

@@ -1,6 +1,6 @@
-import type { ServerAddress } from "../driver/driver.ts";
+import { formatServer, type ServerAddress } from "../driver/driver.ts";
 import type { CachingResolver } from "./caching-resolver.ts";
-import { type ServerList, serverName } from "./server-list.ts";
+import { type ServerList } from "./server-list.ts";
 
 /**
  * Decides how far a reconnect trusts an address that DNS has not just confirmed. Kubernetes gives the address of a
@@ -35,7 +35,7 @@ export class CachedAddresses {
   /** Records an expiry that a cached address has reported. @returns whether most addresses agree on it */
   confirmsExpiry({ host, port }: ServerAddress, address: string): boolean {
     if (this.#resolver.lastResult(host) === "missing") return false;
-    this.#expiries.set(serverName({ host: address, port }), { host, address });
+    this.#expiries.set(formatServer({ host: address, port }), { host, address });
     return this.#expiries.size > this.total / 2;
   }
 

@@ -1,5 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { formatServer, parseConnectString } from "../../src/client/connect-string.ts";
+import { parseConnectString } from "../../src/client/connect-string.ts";
+import { formatServer } from "../../src/driver/driver.ts";
 import { InvalidArgumentError } from "../../src/errors/client-errors.ts";
 
 function errorOf(text: unknown): InvalidArgumentError {

@@ -3,11 +3,10 @@ import { afterEach, beforeEach, expect, it } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { onAbort } from "../../src/async/abort.ts";
 import { Notifier } from "../../src/async/notifier.ts";
-import { formatServer } from "../../src/client/connect-string.ts";
 import { EnsembleFollower, type EnsembleFollowerHost } from "../../src/client/ensemble-follower.ts";
 import { Servers } from "../../src/client/servers.ts";
 import { silentLogger } from "../../src/diagnostics/logger.ts";
-import type { ServerAddress } from "../../src/driver/driver.ts";
+import { formatServer, type ServerAddress } from "../../src/driver/driver.ts";
 import type { RequestExecutor } from "../../src/operations/request-executor.ts";
 
 /** A server's responses: its configuration and the pzxid of its root. */

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import type { ServerAddress } from "../../src/driver/driver.ts";
 import { roundBackoffMs } from "../../src/wire/reconnect-plan.ts";
-import { ServerList, serverName } from "../../src/wire/server-list.ts";
+import { ServerList } from "../../src/wire/server-list.ts";
 import { MemoryNetwork } from "./support/memory-network.ts";
 import { advance, open, rejection, steadyRandom } from "./support/open-session.ts";
 import { ScriptedServer, Sessions } from "./support/scripted-server.ts";
@@ -66,12 +66,6 @@ describe("roundBackoffMs", () => {
 
   it("is at most a tenth of the session timeout", () => {
     expect(roundBackoffMs(9, 1000, without)).toBe(100);
-  });
-});
-
-describe("serverName", () => {
-  it("brackets IPv6 addresses", () => {
-    expect([serverName({ host: "::1", port: 2181 }), serverName(a)]).toEqual(["[::1]:2181", "a:2181"]);
   });
 });
 
