@@ -31,8 +31,6 @@ export {
   type OptionNames,
   /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
   signalOptionNames as followNames,
-  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
-  validatePath,
 } from "../arguments/arguments.ts";
 export {
   /** @deprecated Use `CallOptions`. */
@@ -181,6 +179,8 @@ export {
   nodeName,
   /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
   parentPath,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  validatePath,
 } from "../znode/path.ts";
 export {
   /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */

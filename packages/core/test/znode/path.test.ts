@@ -1,7 +1,14 @@
 import { describe, expect, it } from "vitest";
-import { validatePath, validateSequentialPath } from "../../src/arguments/arguments.ts";
 import { InvalidArgumentError } from "../../src/errors/client-errors.ts";
-import { ancestors, isWithin, joinPath, nodeName, parentPath } from "../../src/znode/path.ts";
+import {
+  ancestors,
+  isWithin,
+  joinPath,
+  nodeName,
+  parentPath,
+  validatePath,
+  validateSequentialPath,
+} from "../../src/znode/path.ts";
 
 function errorOf(check: () => void): InvalidArgumentError | undefined {
   try {

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { validatePath } from "../../src/arguments/arguments.ts";
 import { znodePath } from "../../src/index.ts";
+import { validatePath } from "../../src/znode/path.ts";
 
 describe("znodePath", () => {
   // Processes of different versions must lock the same znode, so these encodings never change.

@@ -1,16 +1,10 @@
 import type { Acl } from "@quorate/protocol";
-import {
-  bytesOf,
-  checkOptions,
-  type Data,
-  defineCallOptions,
-  type OptionNames,
-  validatePath,
-} from "../../arguments/arguments.ts";
+import { bytesOf, checkOptions, type Data, defineCallOptions, type OptionNames } from "../../arguments/arguments.ts";
 import { checkInteger, invalidArgument } from "../../arguments/ranges.ts";
 import type { CallOptions } from "../../async/deadline.ts";
 import { InvalidArgumentError } from "../../errors/client-errors.ts";
 import type { CreateNodeOptions } from "../../operations/creation.ts";
+import { validatePath } from "../../znode/path.ts";
 import type { HealthCheck } from "./health-check.ts";
 
 /**
