@@ -54,12 +54,20 @@ const tarballs = packages.map(({ manifest: { name, version } }) => ({
   file: `${name.replace("@", "").replace("/", "-")}-${version}.tgz`,
 }));
 
+/** The test kit would take a project's vitest, its optional peer, into production. The command depends on the kit. */
+const isDevelopment = (name = "") => name === "quorate" || name === "@quorate/testing";
+const development = tarballs.filter(({ name }) => isDevelopment(name));
+
 if (process.argv[2] !== undefined) {
   const dependencies = tarballs.map(({ name, file }) => [name, `file:./${basename(directory)}/${file}`]);
   // pnpm and Yarn would look for the tarballs' own dependencies in the registry.
   const needed = new Set(packages.flatMap(({ manifest }) => Object.keys(manifest.dependencies ?? {})));
   const overrides = dependencies.filter(([name = ""]) => needed.has(name));
-  const yarn = { dependencies: Object.fromEntries(dependencies), resolutions: Object.fromEntries(overrides) };
+  const yarn = {
+    dependencies: Object.fromEntries(dependencies.filter(([name]) => !isDevelopment(name))),
+    devDependencies: Object.fromEntries(dependencies.filter(([name]) => isDevelopment(name))),
+    resolutions: Object.fromEntries(overrides),
+  };
   console.log(`
 The paths for Yarn and pnpm assume that ${dirname(directory)} is your project's root. Otherwise, adjust them.
 
@@ -76,17 +84,25 @@ Then run pnpm add with the tarballs. In a workspace, their paths must be relativ
 
 pnpm add "./${basename(directory)}"/quorate-*.tgz        # in the root
 pnpm add "../../${basename(directory)}"/quorate-*.tgz    # in a package such as packages/api
+
+Then make the command and the test kit development dependencies, with paths of the same form:
+
+pnpm add --save-dev ${development.map(({ file }) => `"./${basename(directory)}/${file}"`).join(" ")}
 `);
 }
 
+const pathsOf = (/** @type {typeof tarballs} */ some) => some.map(({ file }) => `"${join(directory, file)}"`).join(" ");
 // Neither npm nor the shells of Windows expand `*` in an argument.
-const paths =
-  process.platform === "win32"
-    ? tarballs.map(({ file }) => `"${join(directory, file)}"`).join(" ")
-    : `"${directory}"/quorate-*.tgz`;
-console.log(`In your project: npm install ${paths}`);
+const paths = process.platform === "win32" ? pathsOf(tarballs) : `"${directory}"/quorate-*.tgz`;
+console.log(`With npm, run this in your project:
+
+npm install ${paths}
+npm install --save-dev ${pathsOf(development)}
+
+If production runs the command quorate, keep it and the test kit in "dependencies": use --save-prod for --save-dev.
+Then npm ci --omit=dev --omit=optional keeps vitest out, but also omits other packages' optional dependencies.`);
 if (process.argv[2] === undefined) {
-  console.log("That works only on this machine. For a shared project: npm run pack:all -- <project>/vendor");
+  console.log("These paths work only on this machine. For a shared project: npm run pack:all -- <project>/vendor");
 }
 
 // The install commands' `*` would match these files too.

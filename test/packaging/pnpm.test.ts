@@ -29,6 +29,10 @@ test("pnpm installs the tarballs as pack:all says, and the packages and the comm
   const sh = (line: string): Promise<string> => runIn(join(parent.directory, "project"), environment, "sh", "-c", line);
 
   await sh(/^pnpm add .*/m.exec(inject("packOutput"))?.[0] ?? "false");
+  await sh(/^pnpm add --save-dev .*/m.exec(inject("packOutput"))?.[0] ?? "false");
+  expect(await sh(`node -p "Object.keys(require('./package.json').devDependencies).join()"`)).toBe(
+    "@quorate/testing,quorate\n",
+  );
   expect(await sh("node lock.mjs")).toMatch(/^holding the lock, fencing token \d+\n$/);
   expect(await sh("node_modules/.bin/quorate ls /")).toContain("zookeeper");
 });

@@ -1,4 +1,5 @@
-import { appendFile, cp, mkdtemp, rm, writeFile } from "node:fs/promises";
+import { existsSync } from "node:fs";
+import { appendFile, cp, mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { expect, inject, onTestFinished, test } from "vitest";
@@ -8,13 +9,22 @@ import { runIn } from "./consumer.ts";
 
 const commandsOf = (name: string): string[] => codeBlock(name, "sh").code.replace(/ +#.*/g, "").trim().split("\n");
 
-const [pack = "", install = ""] = commandsOf("README.md#install");
+const [pack = "", ...installs] = commandsOf("README.md#install");
+const install = installs.join(" && ");
 
 test("Getting started has the README's commands", () => {
-  expect(commandsOf("docs/getting-started.md#install")).toEqual([pack, install]);
+  expect(commandsOf("docs/getting-started.md#install")).toEqual([pack, ...installs]);
 });
 
-test("npm ci installs the vendored tarballs in a second checkout, and the new code after an upgrade", async () => {
+test("pack:all makes the test kit and the command development dependencies for npm and Yarn", () => {
+  const output = inject("packOutput");
+  expect(output).toMatch(/^npm install --save-dev ".*quorate-\d[^"]*" ".*quorate-testing-\d[^"]*"$/m);
+  const yarn = JSON.parse(/^\{$.*?^\}$/ms.exec(output)?.[0] ?? "") as Record<string, object>;
+  expect(Object.keys(yarn["devDependencies"] ?? {})).toEqual(["quorate", "@quorate/testing"]);
+  expect(yarn["dependencies"]).not.toHaveProperty("quorate");
+});
+
+test("npm ci installs the vendored tarballs in a second checkout, without test tools in production, also after an upgrade", async () => {
   const root = await mkdtemp(join(tmpdir(), "quorate-vendor-"));
   onTestFinished(() => rm(root, { recursive: true, force: true }));
   const project = join(root, "my-service");
@@ -24,20 +34,28 @@ test("npm ci installs the vendored tarballs in a second checkout, and the new co
     runIn(cwd, { npm_config_cache: `${cwd}-cache`, npm_config_update_notifier: "false" }, "sh", "-c", line);
   const exportsIn = (cwd: string): Promise<string> =>
     sh(cwd, `node -e 'import("@quorate/lock").then(Object.keys).then(console.log)'`);
+  const toolsIn = (cwd: string): string[] =>
+    ["quorate", "@quorate/testing", "vitest"].filter((name) => existsSync(join(cwd, "node_modules", name)));
   const pull = (): Promise<void> =>
     cp(project, checkout, { recursive: true, filter: (path) => basename(path) !== "node_modules" });
 
-  // The global setup has run pack:all. Three packages are enough to cover a dependency and a peer dependency.
+  // The global setup has run pack:all.
   expect(pack).toBe("npm run pack:all -- ../my-service/vendor");
-  for (const { file } of inject("tarballs").filter(({ name }) => /\/(protocol|core|lock)$/.test(name))) {
+  for (const { file } of inject("tarballs")) {
     await cp(file, join(project, "vendor", basename(file)));
   }
   // No package of Quorate may come from a registry, even after it is published.
   // npm still prefetches their metadata, and would retry that for 70 s.
   await using noRegistry = await refusingPort();
   await writeFile(join(project, ".npmrc"), `@quorate:registry=http://${noRegistry.connectString}\nfetch-retries=0\n`);
-  await writeFile(join(project, "package.json"), JSON.stringify({ private: true, type: "module" }));
+  // The test kit has vitest as an optional peer. An empty package of that name saves its download.
+  await mkdir(join(root, "vitest"));
+  await writeFile(join(root, "vitest/package.json"), JSON.stringify({ name: "vitest", version: "4.0.0" }));
+  await sh(root, "tar -czf my-service/vendor/vitest.tgz vitest");
+  const devDependencies = { vitest: "file:vendor/vitest.tgz" };
+  await writeFile(join(project, "package.json"), JSON.stringify({ private: true, type: "module", devDependencies }));
   await sh(project, install);
+  expect(toolsIn(project)).toHaveLength(3);
   await pull();
 
   // The new code has the same version and file name. The original tarball now exists only in the second checkout.
@@ -45,7 +63,8 @@ test("npm ci installs the vendored tarballs in a second checkout, and the new co
   await appendFile(join(root, "package/dist/index.js"), "\nexport const addedByUpgrade = true;\n");
   await sh(root, "tar -czf my-service/vendor/quorate-lock-*.tgz package");
 
-  await sh(checkout, "npm ci");
+  await sh(checkout, "npm ci --omit=dev");
+  expect(toolsIn(checkout)).toEqual([]);
   const before = await exportsIn(checkout);
   expect(before).toContain("Mutex");
   expect(before).not.toContain("addedByUpgrade");
@@ -56,6 +75,11 @@ test("npm ci installs the vendored tarballs in a second checkout, and the new co
 
   await pull();
   await rm(project, { recursive: true });
-  await sh(checkout, "npm ci"); // its cache still has the old code
+  await sh(checkout, "npm ci --omit=dev"); // its cache still has the old code
   expect(await exportsIn(checkout)).toContain("addedByUpgrade");
+  expect(toolsIn(checkout)).toEqual([]);
+
+  await sh(checkout, commandsOf("docs/reference/runtimes.md#the-command-in-production").join(" && "));
+  expect(toolsIn(checkout)).toEqual(["quorate", "@quorate/testing"]);
+  expect(await sh(checkout, "node_modules/.bin/quorate lock --help")).toContain("--kill-after");
 });
