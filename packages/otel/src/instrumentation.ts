@@ -127,6 +127,7 @@ export class QuorateInstrumentation {
 
   /**
    * Exports a discovered service's instance counts, from its local cache, until the service or its client is closed.
+   * Observe one view of each name: the counts of two views with the same name overwrite each other.
    *
    * @returns a function that stops the export
    */
