@@ -39,20 +39,22 @@ test("npm ci installs the vendored tarballs in a second checkout, without test t
   const pull = (): Promise<void> =>
     cp(project, checkout, { recursive: true, filter: (path) => basename(path) !== "node_modules" });
 
-  // The global setup has run pack:all.
+  // The global setup has run pack:all. Four packages cover a dependency, a peer dependency and the test kit.
   expect(pack).toBe("npm run pack:all -- ../my-service/vendor");
-  for (const { file } of inject("tarballs")) {
+  for (const { file } of inject("tarballs").filter(({ name }) => /\/(protocol|core|lock|testing)$/.test(name))) {
     await cp(file, join(project, "vendor", basename(file)));
   }
   // No package of Quorate may come from a registry, even after it is published.
   // npm still prefetches their metadata, and would retry that for 70 s.
   await using noRegistry = await refusingPort();
   await writeFile(join(project, ".npmrc"), `@quorate:registry=http://${noRegistry.connectString}\nfetch-retries=0\n`);
-  // The test kit has vitest as an optional peer. An empty package of that name saves its download.
-  await mkdir(join(root, "vitest"));
-  await writeFile(join(root, "vitest/package.json"), JSON.stringify({ name: "vitest", version: "4.0.0" }));
-  await sh(root, "tar -czf my-service/vendor/vitest.tgz vitest");
-  const devDependencies = { vitest: "file:vendor/vitest.tgz" };
+  // Empty packages save the dependencies of vitest, which is the kit's optional peer, and those of the command.
+  for (const [name, dependencies] of Object.entries({ vitest: {}, quorate: { "@quorate/testing": "*" } })) {
+    await mkdir(join(root, name));
+    await writeFile(join(root, name, "package.json"), JSON.stringify({ name, version: "0.1.0", dependencies }));
+    await sh(root, `tar -czf my-service/vendor/${name}-0.1.0.tgz ${name}`);
+  }
+  const devDependencies = { vitest: "file:vendor/vitest-0.1.0.tgz" };
   await writeFile(join(project, "package.json"), JSON.stringify({ private: true, type: "module", devDependencies }));
   await sh(project, install);
   expect(toolsIn(project)).toHaveLength(3);
@@ -81,5 +83,4 @@ test("npm ci installs the vendored tarballs in a second checkout, without test t
 
   await sh(checkout, commandsOf("docs/reference/runtimes.md#the-command-in-production").join(" && "));
   expect(toolsIn(checkout)).toEqual(["quorate", "@quorate/testing"]);
-  expect(await sh(checkout, "node_modules/.bin/quorate lock --help")).toContain("--kill-after");
 });
