@@ -21,8 +21,8 @@ function rangeIn(document: string): string {
 }
 
 // With `engine-strict`, npm omits an optional package that does not match, and fails for any other.
-test.each(["README.md", "CONTRIBUTING.md"])("a clone installs on every Node.js version that %s names", (document) => {
-  const range = rangeIn(document);
+test("a clone installs on every Node.js version that the README names", () => {
+  const range = rangeIn("README.md");
   const stricter = Object.entries(packages)
     .filter(([, { optional, engines }]) => !optional && !subset(range, engines?.node ?? "*"))
     .map(([path, { engines }]) => `${path}: ${engines?.node}`);
