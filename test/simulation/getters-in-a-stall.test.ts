@@ -97,7 +97,7 @@ const mayGiveUp =
   /^(client\.state|session\.(connected|validUntil)|lease\.validUntil|recipe\.(isLeader|owned)|node\.(state|isPresent))$/;
 
 /** The classes of some leases have these, but their public interfaces do not. */
-const internal = new Set(["isHeld", "isLost", "isOver"]);
+const internal = new Set(["isHeld", "isOver", "mustStop"]);
 
 function gettersOf(object: object): string[] {
   const names = new Set<string>();
