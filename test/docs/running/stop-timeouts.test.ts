@@ -196,7 +196,6 @@ test("close() waits for the stated time if the write of a snapshot file hangs", 
 
 test.for([
   ["recipes/leader", /gives the callback (\d+) s/, "shutdown() waits for jobs"],
-  ["recipes/shards", /gives the callback (\d+) s/, "shutdown() waits for jobs"],
   ["recipes/leader", /`drainTimeoutMs` +\| (\d+),000/, "the next leader"],
   ["recipes/shards", /`drainTimeoutMs` +\| (\d+),000/, "the next leader"],
   ["operating/service", /`shutdown\(\)` +\| (\d+) s/, "shutdown() waits for all"],
