@@ -1,6 +1,7 @@
 import { expect, test, vi } from "vitest";
 import { ZooKeeperEnsemble } from "../../packages/testing/src/ensemble/ensemble.ts";
 
+// These mocks need a project that isolates its files: they have no effect on modules that are already loaded.
 const docker = vi.hoisted(() => ({ getContainerRuntimeClient: vi.fn(), getReaper: vi.fn() }));
 vi.mock("testcontainers", () => docker);
 vi.mock("../../packages/testing/src/ensemble/docker/networks.ts", () => ({}));
