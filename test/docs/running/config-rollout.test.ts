@@ -10,18 +10,21 @@ const block = (heading: string, language: string): string =>
 
 const quorate = `"${process.execPath}" "${resolve("packages/quorate/bin/quorate.js")}"`;
 
-/** Runs each line, and expects status 0 unless its comment states another status and a key. */
-async function runLines(heading: string, cwd: string, connectString: string): Promise<string> {
+/** The exit status that the page states for a line, and the key that its output names. */
+type Failures = Record<number, [status: number, key: string]>;
+
+/** Runs each line, and expects status 0 unless `failures` has the line's index. */
+async function runLines(heading: string, cwd: string, connectString: string, failures: Failures = {}): Promise<string> {
   let output = "";
-  for (const line of block(heading, "sh").trimEnd().split("\n")) {
-    const [, status = "0", key = ""] = /# exits with (\d), and names (\w+)$/.exec(line) ?? [];
+  for (const [index, line] of block(heading, "sh").trimEnd().split("\n").entries()) {
+    const [status, key] = failures[index] ?? [0, ""];
     const script = line.replace("npx quorate", quorate);
     await using running = new RunningProcess("sh", ["-c", script], { cwd, env: { QUORATE_CONNECT: connectString } });
     const result = await running.result;
     const printed = result.stdout + result.stderr;
     expect({ line, status: result.status, printed }).toEqual({
       line,
-      status: Number(status),
+      status,
       printed: expect.stringContaining(key),
     });
     output += printed;
@@ -46,7 +49,7 @@ test("the commands of config-rollout.md exit with the stated statuses while its 
   await using application = new RunningProcess(process.execPath, ["application.mjs"], { cwd: directory, env });
   await stage.hasEphemerals("/config/.history/checkout@instances/");
 
-  await runLines("validate-in-ci", directory, server.connectString);
+  await runLines("validate-in-ci", directory, server.connectString, { 1: [2, "poolSize"], 2: [2, "tiemout"] });
   expect(await stored()).toEqual([0, { poolSize: 4 }]);
 
   expect(await runLines("write-and-wait", directory, server.connectString)).toMatch(/:\d+ +1 +applied/);
@@ -56,9 +59,9 @@ test("the commands of config-rollout.md exit with the stated statuses while its 
   expect(await stored()).toEqual([1, { poolSize: 8 }]);
   await application.waitForOutput("{ poolSize: 8 }");
 
-  expect(await runLines("roll-back", directory, server.connectString)).toContain(
-    "quorate config rollback /config/checkout 1",
-  );
+  expect(
+    await runLines("roll-back", directory, server.connectString, { 0: [1, "poolSize"], 1: [1, "poolSize"] }),
+  ).toContain("quorate config rollback /config/checkout 1");
   expect(await stored()).toEqual([3, { poolSize: 8 }]);
   expect(application.stdout).not.toContain("poolSize: 0");
 });
