@@ -187,3 +187,8 @@ test("the shell keeps running after the server rejects addauth credentials", asy
   expect(await shell.execute("addauth nonsense x")).toBe(5);
   await outputOf("ls /");
 });
+
+test("set warns in the shell of its first write to a directory", async () => {
+  await client.create("/orders/lock", null, { parents: "container" });
+  expect(await outputOf("set /orders 1")).toMatch(/^warning: \/orders .*container/);
+});

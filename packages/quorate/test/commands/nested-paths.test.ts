@@ -1,0 +1,31 @@
+import type { Client } from "@quorate/core";
+import type { EmbeddedServer } from "@quorate/testing";
+import { expect, test } from "vitest";
+import { useClient } from "../../../../test/support/use-server.ts";
+import { call } from "../support/call.ts";
+
+let server: EmbeddedServer;
+let client: Client;
+
+useClient((scene) => void ({ server, client } = scene), { scope: "test" });
+
+test.for(["set", "set --json", "set --quiet", "counter add", "counter set", "config set"])(
+  "%s warns of its first write to a directory",
+  async (command) => {
+    await client.create("/orders/lock", null, { parents: "container" });
+    const write = (value: string) => call([...command.split(" "), "/orders", value], server);
+    expect(await write("1")).toMatchObject({
+      status: 0,
+      stderr: expect.stringMatching(/^warning: \/orders .*container/),
+    });
+    expect(await write("2")).toMatchObject({ status: 0, stderr: "" });
+  },
+);
+
+test("set does not warn of a znode that never had children, or of a configuration's history", async () => {
+  await client.create("/plain");
+  await call(["config", "set", "/config", "{}"], server);
+  for (const path of ["/plain", "/config"]) {
+    expect(await call(["set", path, "1"], server)).toMatchObject({ status: 0, stderr: "" });
+  }
+});
