@@ -1,4 +1,5 @@
 import { AbortedError, connect } from "@quorate/core";
+import { Semaphore } from "@quorate/lock";
 import { AtomicCounter } from "@quorate/sync";
 import { EmbeddedServer } from "@quorate/testing";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
@@ -84,4 +85,15 @@ test("Ctrl-C during a write still reports that the outcome is unknown", async ()
     stderrWrite.mockRestore();
     process.exitCode = undefined;
   }
+});
+
+test.for(["10", "1000"])("delete and counter set repair a shared limit that was typed as %s", async (text) => {
+  await using client = await connect(server.connectString);
+  const { path } = await client.create(`/limit-${text}`, text);
+  const semaphore = new Semaphore(client, `/permits-${text}`, { limit: { path } });
+  await expect(semaphore.tryAcquire()).rejects.toMatchObject({ code: "BAD_LIMIT" });
+  await call(["delete", path], server);
+  expect(await call(["counter", "set", path, "1", "--layout", "int32"], server)).toMatchObject({ status: 0 });
+  await semaphore.acquire();
+  expect(await semaphore.tryAcquire()).toBeUndefined();
 });

@@ -48,6 +48,8 @@ test("a semaphore's shared limit follows its znode, also under a chroot", async 
   await shows("lock", "/app/exports", { permits: 1, limit: 2 });
   await semaphore.setLimit(5);
   await shows("lock", "/app/exports", { permits: 1, limit: 5 });
+  await inside.set("/limits/exports", "1000");
+  await eventually(() => expect(reader.item("lock", "/app/exports")).not.toHaveProperty("limit"));
 });
 
 test("a semaphore has no limit if it is not stated, disputed or outside the subtree", async () => {
