@@ -1,5 +1,5 @@
-import type { CacheChange } from "@quorate/core";
-import { nodeName, onAbort, stoppable } from "@quorate/core/internal";
+import type { CacheChange, Client } from "@quorate/core";
+import { closedUseWarner, nodeName, onAbort, stoppable } from "@quorate/core/internal";
 import type { Children, SharedView } from "./shared-caches.ts";
 
 /** The first event is a `snapshot` of the current names. */
@@ -13,11 +13,13 @@ export class ServiceNames implements AsyncDisposable {
   readonly #shared: SharedView;
   readonly #onClose: (names: AsyncDisposable) => void;
   readonly #stop = new AbortController();
+  #warnOfUse: ReturnType<typeof closedUseWarner> | undefined;
 
   /** Use `ServiceRegistry.services()`. */
-  constructor(shared: SharedView, onClose: (names: AsyncDisposable) => void) {
+  constructor(client: Client, path: string, shared: SharedView, onClose: (names: AsyncDisposable) => void) {
     this.#shared = shared;
     this.#onClose = onClose;
+    onAbort(this.#stop.signal, () => (this.#warnOfUse = closedUseWarner(client, `service list ${path}`)));
   }
 
   /**
@@ -25,6 +27,7 @@ export class ServiceNames implements AsyncDisposable {
    * container znode.
    */
   get names(): readonly string[] {
+    this.#warnOfUse?.("read");
     return [...this.#cache.children()].sort();
   }
 
@@ -40,7 +43,7 @@ export class ServiceNames implements AsyncDisposable {
     return stoppable(options.signal, (signal) => this.#watch(signal));
   }
 
-  /** Stops watching the names. Idempotent. */
+  /** Stops watching the names. Idempotent. A late read logs a warning, as after `Service.close()`. */
   async close(): Promise<void> {
     this.#stop.abort();
     this.#onClose(this);
