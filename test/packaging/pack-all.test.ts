@@ -17,8 +17,8 @@ beforeAll(async () => {
   await sh(".", `${commitAll} unrelated`);
   await mkdir(join(root, "clone/packages/core"), { recursive: true });
   await writeFile(join(root, "clone/packages/core/package.json"), '{ "name": "@quorate/core", "version": "0.1.0" }');
-  for (const file of [".gitattributes", "scripts/pack-all.mjs", "scripts/release/packages.mjs"]) {
-    await cp(file, join(root, "clone", file));
+  for (const file of [".gitattributes", "scripts/pack-all.mjs", "scripts/release"]) {
+    await cp(file, join(root, "clone", file), { recursive: true });
   }
   commit = (await sh("clone", `${commitAll} release && git rev-parse HEAD`)).trim();
 });
@@ -44,6 +44,18 @@ test("pack:all records the commit of a source archive", async () => {
 test("pack:all records no commit for a copy without .git inside another repository", async () => {
   await sh(".", "cp -R clone copy && rm -rf copy/.git");
   expect(await packedManifest("copy")).toEqual({ name: "@quorate/core", version: "0.1.0" });
+});
+
+test.for([
+  ["npm", "package.json"],
+  ["npm", "package-lock.json"],
+  ["pnpm", "pnpm-lock.yaml"],
+  ["Yarn", "yarn.lock"],
+])("pack:all prints only the steps for %s if the project has only %s", async ([manager, file]) => {
+  await sh(".", `mkdir with-${file} && touch with-${file}/${file}`);
+  const output = await sh("clone", `node scripts/pack-all.mjs ../with-${file}/vendor`);
+  expect(output.match(/(?<=^With )\w+/gm)).toEqual([manager]);
+  expect(output).not.toContain(" #");
 });
 
 test("pack:all names the tarballs of other versions, and deletes no file", async () => {

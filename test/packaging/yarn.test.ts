@@ -1,6 +1,7 @@
 import { cp, readFile } from "node:fs/promises";
 import { basename, delimiter, join } from "node:path";
 import { expect, inject, test } from "vitest";
+import { yarnSteps } from "../../scripts/release/install-steps.mjs";
 import { Consumer, runIn } from "./consumer.ts";
 
 test("Yarn 1 installs a tarball as pack:all says, and the new code after the manual's upgrade steps", async () => {
@@ -10,7 +11,7 @@ test("Yarn 1 installs a tarball as pack:all says, and the new code after the man
   const project = join(parent.directory, "project");
   const file = inject("tarballs").find((tarball) => tarball.name === name)?.file ?? "";
   await cp(file, join(project, "vendor", basename(file)));
-  const printed: unknown = JSON.parse(/^\{$.*?^\}$/ms.exec(inject("packOutput"))?.[0] ?? "");
+  const printed: unknown = JSON.parse(/^\{$.*?^\}$/ms.exec(yarnSteps("vendor"))?.[0] ?? "");
   await parent.write("project/package.json", JSON.stringify(printed, ["dependencies", "resolutions", name]));
   const environment = {
     PATH: [join(parent.directory, "node_modules/.bin"), process.env["PATH"]].join(delimiter),
