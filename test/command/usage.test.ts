@@ -44,7 +44,7 @@ test("every command has help with examples", async () => {
     commands.map(async (name) => {
       const help = await quorate([name, "--help"]);
       expect(help.status, name).toBe(0);
-      expect(help.stdout, name).toMatch(/Usage: quorate[\s\S]*\nExamples:\n {2}\$ quorate /);
+      expect(help.stdout, name).toMatch(/Usage: quorate[\s\S]*\nExamples:\n {2}\S.*:\n {2}\$ quorate /);
     }),
   );
 });

@@ -68,6 +68,18 @@ test("no sample of a README connects to the placeholder host zk1", () => {
   expect(samples.filter(({ code }) => /\bzk1\b/.test(code)).map(({ name }) => name)).toEqual([]);
 });
 
+// At its prompt, zsh passes a trailing comment as arguments, and runs a line that starts with # as a command.
+test("no shell command in a document has a comment", () => {
+  const commented = documents().flatMap(({ path, text }) =>
+    // Unlike codeBlocks(), this includes the indented blocks of list items.
+    [...text.matchAll(/```(?:sh|bash|zsh|shell|console)\n(.*?)```/gs)]
+      .flatMap(([, code = ""]) => code.split("\n"))
+      .filter((line) => /(^|\s)#/.test(line.replace(/'[^']*'|"[^"]*"/g, "quoted")))
+      .map((line) => `${path}: ${line}`),
+  );
+  expect(commented, "explain the command in prose or in a table").toEqual([]);
+});
+
 // Without the package, npx would download and run a name that this project does not own.
 test("every page installs the command, or links to the installation, before it says npx quorate", () => {
   const installation = /npm install \.\/vendor\/quorate-\*\.tgz|getting-started\.md#install\)/;

@@ -5,6 +5,7 @@ import { EmbeddedServer } from "@quorate/testing";
 import { afterAll, beforeAll, expect, test } from "vitest";
 
 import { Consumer, runIn } from "./consumer.ts";
+import { commandsOf, paste } from "./paste.ts";
 
 /** A fresh clone of the working tree. */
 let clone: string;
@@ -21,10 +22,9 @@ beforeAll(async () => {
 
 afterAll(() => rm(clone, { recursive: true, force: true }));
 
-test("npm run demo works in a fresh clone, with only the minimal install", async () => {
-  expect(await runIn(clone, { QUORATE_CONNECT: undefined }, "npm", "run", "demo")).toContain(
-    "which processes are alive",
-  );
+test("the README's demo command works as pasted in a fresh clone, with only the minimal install", async () => {
+  const [demo = ""] = commandsOf("README.md#quorate");
+  expect(await paste(clone, { QUORATE_CONNECT: undefined }, [demo])).toContain("which processes are alive");
   const installed = await readFile(join(clone, "node_modules/.package-lock.json"), "utf8");
   expect(installed).toContain('"node_modules/vitest"');
   for (const heavy of ["zookeeper", "testcontainers", "oxlint"]) expect(installed).not.toContain(`/${heavy}"`);

@@ -2,7 +2,7 @@ import { mkdtemp, readdir, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { TestProject } from "vitest/node";
-import { runIn } from "./consumer.ts";
+import { commandsOf, paste } from "./paste.ts";
 
 /** A package of this repository as npm would publish it. */
 export interface Tarball {
@@ -22,7 +22,8 @@ declare module "vitest" {
 export default async function setup(project: TestProject): Promise<() => Promise<void>> {
   const root = await mkdtemp(join(tmpdir(), "quorate-tarballs-"));
   const directory = join(root, "vendor");
-  project.provide("packOutput", await runIn(".", {}, "npm", "run", "pack:all", "--", directory));
+  const [pack = ""] = commandsOf("README.md#install");
+  project.provide("packOutput", await paste(".", {}, [pack.replace(/ -- \S+/, ` -- "${directory}"`)]));
   const files = (await readdir(directory)).filter((name) => name.endsWith(".tgz"));
   const nameOf = (file: string): string => file.replace(/-\d.*$/, "").replace(/^quorate-/, "@quorate/");
   project.provide(

@@ -3,14 +3,17 @@ import { appendFile, cp, mkdir, mkdtemp, rm, writeFile } from "node:fs/promises"
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { expect, inject, onTestFinished, test } from "vitest";
-import { codeBlock } from "../docs/documents.ts";
+import { yarnSteps } from "../../scripts/release/install-steps.mjs";
 import { refusingPort } from "../support/refusing-port.ts";
 import { runIn } from "./consumer.ts";
-
-const commandsOf = (name: string): string[] => codeBlock(name, "sh").code.replace(/ +#.*/g, "").trim().split("\n");
+import { commandsOf, hasZsh, paste } from "./paste.ts";
 
 const [pack = "", ...installs] = commandsOf("README.md#install");
-const install = installs.join(" && ");
+
+test.skipIf(!hasZsh)("paste() passes a comment as arguments, and stops at the first failure", async () => {
+  expect(await paste(".", {}, ["echo a # b", "echo c"])).toBe("a # b\nc\n");
+  await expect(paste(".", {}, ["false", "true"])).rejects.toThrow("zsh");
+});
 
 test("Getting started has the README's commands", () => {
   expect(commandsOf("docs/getting-started.md#install")).toEqual([pack, ...installs]);
@@ -19,7 +22,7 @@ test("Getting started has the README's commands", () => {
 test("pack:all makes the test kit and the command development dependencies for npm and Yarn", () => {
   const output = inject("packOutput");
   expect(output).toMatch(/^npm install --save-dev ".*quorate-\d[^"]*" ".*quorate-testing-\d[^"]*"$/m);
-  const yarn = JSON.parse(/^\{$.*?^\}$/ms.exec(output)?.[0] ?? "") as Record<string, object>;
+  const yarn = JSON.parse(/^\{$.*?^\}$/ms.exec(yarnSteps("vendor"))?.[0] ?? "") as Record<string, object>;
   expect(Object.keys(yarn["devDependencies"] ?? {})).toEqual(["quorate", "@quorate/testing"]);
   expect(yarn["dependencies"]).not.toHaveProperty("quorate");
 });
@@ -30,8 +33,11 @@ test("npm ci installs the vendored tarballs in a second checkout, without test t
   const project = join(root, "my-service");
   const checkout = join(root, "colleague/checkout");
   // Each checkout has its own cache, which starts empty.
-  const sh = (cwd: string, line: string): Promise<string> =>
-    runIn(cwd, { npm_config_cache: `${cwd}-cache`, npm_config_update_notifier: "false" }, "sh", "-c", line);
+  const environmentOf = (cwd: string): NodeJS.ProcessEnv => ({
+    npm_config_cache: `${cwd}-cache`,
+    npm_config_update_notifier: "false",
+  });
+  const sh = (cwd: string, line: string): Promise<string> => runIn(cwd, environmentOf(cwd), "bash", "-ec", line);
   const exportsIn = (cwd: string): Promise<string> =>
     sh(cwd, `node -e 'import("@quorate/lock").then(Object.keys).then(console.log)'`);
   const toolsIn = (cwd: string): string[] =>
@@ -56,7 +62,7 @@ test("npm ci installs the vendored tarballs in a second checkout, without test t
   }
   const devDependencies = { vitest: "file:vendor/vitest-0.1.0.tgz" };
   await writeFile(join(project, "package.json"), JSON.stringify({ private: true, type: "module", devDependencies }));
-  await sh(project, install);
+  await paste(project, environmentOf(project), installs);
   expect(toolsIn(project)).toHaveLength(3);
   await pull();
 
@@ -72,7 +78,7 @@ test("npm ci installs the vendored tarballs in a second checkout, without test t
   expect(before).not.toContain("addedByUpgrade");
   expect(await sh(checkout, `node -p "require('@quorate/core/package.json').gitHead"`)).toMatch(/^[\da-f]{40}\n$/);
 
-  await sh(project, install);
+  await sh(project, installs.join("\n"));
   expect(await exportsIn(project)).toContain("addedByUpgrade");
 
   await pull();

@@ -20,7 +20,7 @@ const blocks: readonly Block[] = documents()
     name,
     commands: code
       .split("\n")
-      .map((line) => line.replace(/(^|\s+)# .*$/, "").trim())
+      .map((line) => line.trim())
       .filter(Boolean),
   }));
 

@@ -12,9 +12,9 @@ function helpOf(command: Command): string {
   return text;
 }
 
-/** Returns the example command lines, without their comments. */
+/** Returns the example command lines, as a reader copies them. */
 function examplesIn(help: string): string[] {
-  return [...help.matchAll(/^ {2}\$ (.+)$/gm)].map(([, line = ""]) => line.replace(/\s+# .*$/, ""));
+  return [...help.matchAll(/^ {2}\$ (.+)$/gm)].map(([, line = ""]) => line);
 }
 
 /** Parses the arguments as `run()` does and returns the command's name, without running it. @throws CommanderError */
@@ -56,10 +56,17 @@ test.each(helps)("the help of $name has examples that parse and invoke it", asyn
 test("the examples in the top-level help parse", async () => {
   // The completion tests cover the eval line.
   const examples = examplesIn(helpOf(await programFor(["--help"], { groups: commandGroups }))).filter(
-    (line) => !/^(export|eval) /.test(line),
+    (line) => !line.startsWith("eval "),
   );
   expect(examples).not.toEqual([]);
   for (const args of examples.flatMap(quorateCalls)) await expectCalled(args);
+});
+
+// At its prompt, zsh passes a trailing comment as arguments.
+test("no example in any help has a comment after the command", async () => {
+  const topLevel = examplesIn(helpOf(await programFor(["--help"], { groups: commandGroups })));
+  const all = [...topLevel, ...helps.flatMap(({ examples }) => examples)];
+  expect(all.filter((line) => /\s#/.test(line))).toEqual([]);
 });
 
 test("the example check rejects an invalid command line", async () => {

@@ -128,7 +128,8 @@ function show(
     out.line("  1. copy zoo.cfg to ZooKeeper's conf directory");
     out.line(`  2. copy myid to ${plan.dataDir}, and create ${plan.dataLogDir}`);
     out.line("  3. enable NTP, and start ZooKeeper: bin/zkServer.sh start");
-    out.line(`Then: quorate status --connect ${connectString}`);
-    out.line(`      quorate doctor --connect ${connectString}   # also compares their clocks`);
+    out.line("Then check the servers and their clocks:");
+    out.line(`  quorate status --connect ${connectString}`);
+    out.line(`  quorate doctor --connect ${connectString}`);
   });
 }
