@@ -1,3 +1,5 @@
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
 import type { Client } from "@quorate/core";
 import type { EmbeddedServer } from "@quorate/testing";
 import { expect, test } from "vitest";
@@ -6,8 +8,9 @@ import { call } from "../support/call.ts";
 
 let server: EmbeddedServer;
 let client: Client;
+let directory: string;
 
-useClient((scene) => void ({ server, client } = scene), { scope: "test" });
+useClient((scene) => void ({ server, client, directory } = scene), { scope: "test" });
 
 test.for(["set", "set --json", "set --quiet", "counter add", "counter set", "config set"])(
   "%s warns of its first write to a directory",
@@ -28,4 +31,13 @@ test("set does not warn of a znode that never had children, or of a configuratio
   for (const path of ["/plain", "/config"]) {
     expect(await call(["set", path, "1"], server)).toMatchObject({ status: 0, stderr: "" });
   }
+});
+
+test("import warns of its first write to a directory", async () => {
+  await client.create("/orders/lock", null, { parents: "container" });
+  await client.create("/source", "1");
+  const file = join(directory, "tree.json");
+  await writeFile(file, (await call(["export", "/source"], server)).stdout);
+  const { status, stderr } = await call(["import", file, "/orders", "--overwrite"], server);
+  expect({ status, stderr }).toEqual({ status: 0, stderr: expect.stringMatching(/warning: \/orders .*container/) });
 });
