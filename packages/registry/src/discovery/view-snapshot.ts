@@ -1,5 +1,5 @@
-import type { CachedNode, Logger } from "@quorate/core";
-import { type NodeStore, SnapshotStore, timers, unknownStat, wallClockMs } from "@quorate/core/internal";
+import type { CachedNode, Client } from "@quorate/core";
+import { chrootOf, type NodeStore, SnapshotStore, timers, unknownStat, wallClockMs } from "@quorate/core/internal";
 import { RegistrySnapshotError } from "../errors.ts";
 
 export interface SnapshotSettings {
@@ -32,22 +32,16 @@ export class ViewSnapshot {
   /** Whether an empty view is not written. False once there is a file to keep up to date. */
   #skipsEmpty: boolean;
 
-  constructor(
-    settings: SnapshotSettings,
-    kind: "service" | "names",
-    path: string,
-    { logger, chroot }: { readonly logger: Logger; readonly chroot?: string | undefined },
-    skipsEmpty = false,
-  ) {
+  constructor(settings: SnapshotSettings, kind: "service" | "names", path: string, client: Client, skipsEmpty = false) {
     const { snapshotFile: file, snapshotAfterMs } = settings;
     this.afterMs = snapshotAfterMs;
     this.#skipsEmpty = skipsEmpty;
-    const binding = { kind, paths: [path], codec: "json", chroot };
+    const binding = { kind, paths: [path], codec: "json", chroot: chrootOf(client) };
     this.#file = new SnapshotStore(file, "quorate-registry-snapshot/1", binding, (message, cause) => {
       // A full disk fails every write.
       const isRepeated = this.error?.message === message;
       this.error = new RegistrySnapshotError(message, { file, path, cause });
-      if (!isRepeated) logger.warn(message, { error: this.error });
+      if (!isRepeated) client.logger.warn(message, { error: this.error });
     });
   }
 
