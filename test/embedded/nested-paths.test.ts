@@ -13,7 +13,7 @@ type Use = (client: Client, path: string) => Promise<unknown>;
 function configure(options: { readonly history?: number } = {}): Use {
   return async (client, path) => {
     await using config = await ConfigWatcher.open(client, path, { default: { pool: 1 }, ...options });
-    await config.update(({ pool }) => ({ pool: pool + 1 }));
+    await config.set({ pool: 8 });
   };
 }
 
