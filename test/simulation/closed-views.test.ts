@@ -42,6 +42,8 @@ const subscriptions: Use[] = [
   ["ConfigWatcher.on()", "config /flags", ({ watcher }) => watcher.on("change", () => {})],
   ["ConfigWatcher.watch()", "config /flags", ({ watcher }) => watcher.watch().next()],
   ["ConfigTree.watch()", "config /flags", ({ tree }) => tree.watch().next()],
+  ["Service.watch()", "service /services/orders", ({ service }) => service.watch().next()],
+  ["ServiceNames.watch()", "service list /services", ({ list }) => list.watch().next()],
 ];
 const useAll = (uses: Use[], views: Views) => Promise.all(uses.map(([, , use]) => use(views)));
 const closed = (subject: string): unknown => expect.stringMatching(`^${subject} is closed.*await using`);
@@ -80,7 +82,7 @@ test("views do not warn during a shutdown of less than a minute", async () => {
     await world.run("61s");
     await views.close();
     await world.run("58s");
-    await useAll(reads, views);
+    await useAll([...reads, ...subscriptions], views);
     await views.client.close();
     await useAll(subscriptions, views);
   });

@@ -1,5 +1,5 @@
 import type { CacheChange, Client } from "@quorate/core";
-import { closedUseWarner, nodeName, onAbort, stoppable } from "@quorate/core/internal";
+import { closedUseWarner, nodeName, onAbort, stoppable, timers } from "@quorate/core/internal";
 import type { Children, SharedView } from "./shared-caches.ts";
 
 /** The first event is a `snapshot` of the current names. */
@@ -19,7 +19,8 @@ export class ServiceNames implements AsyncDisposable {
   constructor(client: Client, path: string, shared: SharedView, onClose: (names: AsyncDisposable) => void) {
     this.#shared = shared;
     this.#onClose = onClose;
-    onAbort(this.#stop.signal, () => (this.#warnOfUse = closedUseWarner(client, `service list ${path}`)));
+    const openedAt = timers.performance.now();
+    onAbort(this.#stop.signal, () => (this.#warnOfUse = closedUseWarner(client, `service list ${path}`, openedAt)));
   }
 
   /**
@@ -40,6 +41,7 @@ export class ServiceNames implements AsyncDisposable {
   watch(
     options: { readonly signal?: AbortSignal | undefined } = {},
   ): AsyncIterableIterator<ServiceNamesChange, void, undefined> {
+    this.#warnOfUse?.("subscribe");
     return stoppable(options.signal, (signal) => this.#watch(signal));
   }
 
