@@ -1,5 +1,8 @@
+import { Console } from "node:console";
 import { expect, it, vi } from "vitest";
+import { rateLimitedLogger } from "../../src/diagnostics/default-logger.ts";
 import { type Logger, safeLogger, silentLogger } from "../../src/diagnostics/logger.ts";
+import { resolveLogger } from "../../src/diagnostics/logger-adapters.ts";
 
 it.for([
   ["/a%3Ftoken%3Dx('y and /b%3fa%3d1+2%26token%3dx: failed", "/a%3F... and /b%3F...: failed"],
@@ -31,4 +34,17 @@ it("safeLogger() calls the logger, and ignores its exceptions and rejections", a
   expect(called).toEqual(["debug hello", "info hello", "warn hello", "error hello"]);
   // An unhandled rejection would fail the run.
   await new Promise((resolve) => setImmediate(resolve));
+});
+
+it.for<[string, (write: (message: unknown) => boolean) => Logger]>([
+  ["the default logger", (write) => safeLogger(rateLimitedLogger(write))],
+  ["an application's logger", (error) => resolveLogger({ ...silentLogger, error })],
+  ["a console", (error) => resolveLogger(Object.assign(new Console(process.stdout), { error }))],
+  ["a NestJS logger", (error) => resolveLogger({ log() {}, warn() {}, error })],
+])("%s receives an error that is passed as the message", ([, create]) => {
+  const lines: string[] = [];
+  const logger = create((message) => lines.push(String(message)) > 0);
+  logger.error(new Error("disk full") as never);
+  logger.error(new Error("no route") as never, { job: 1 });
+  expect(lines).toEqual([expect.stringContaining("disk full"), expect.stringContaining("no route")]);
 });
