@@ -34,6 +34,10 @@ describe.each(Object.entries(schemas))("validation issues from %s", (_, schema) 
     expect(issue?.message).not.toContain("withheld");
     expect(issue?.message.length).toBeGreaterThan(0);
   });
+
+  test("keep the same messages if the value also has an empty string", async () => {
+    expect(await issuesOf({ pin: 1, note: "" })).toEqual(await issuesOf({ pin: 1 }));
+  });
 });
 
 test.each([
@@ -41,6 +45,8 @@ test.each([
   ["in part", "starts with hunt…", { a: "hunter2" }],
   ["escaped", String.raw`is "hun\"ter2"`, { a: 'hun"ter2' }],
   ["short", "is 42, which is too much", { a: 42 }],
+  ["short, before a full stop", "is ab.", { a: "ab" }],
+  ["short, with a full stop", "is ab. or more", { a: "ab." }],
   ["negative", "is -4.5", { a: -4.5 }],
   ["nested", "is hunter2", { a: [{ b: new Map([["c", "hunter2"]]) }] }],
   ["a date", "is 2026-01-02T03:04:05.000Z", { a: new Date("2026-01-02T03:04:05Z") }],
