@@ -1,4 +1,5 @@
 import { AsyncLocalStorage } from "node:async_hooks";
+import { readAcl } from "@quorate/core";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { failureOf } from "../../../../test/support/failures.ts";
@@ -150,6 +151,41 @@ test("run() acks the item with a warning if the callback catches the error of it
   const { observer, finish, warnings } = await started([1], (item) => failingAck(item).catch(() => {}));
   await finish();
   expect(warnings).toEqual([expect.stringContaining("caught an error")]);
+  await expectEmpty(observer, path);
+});
+
+test.for<[string, (item: QueueItem<number>) => Promise<void>, string]>([
+  ["an invalid release()", (item) => item.release({ delayMs: -3 }), "invalid option"],
+  ["an invalid deadLetter()", async (item) => item.deadLetter({ reason: 5 as never }), "invalid option"],
+  ["an aborted deadLetter()", (item) => item.deadLetter({ signal: AbortSignal.abort() }), "abort"],
+  // oxlint-disable-next-line typescript/no-deprecated -- the alias must behave the same
+  ["an aborted setAside()", (item) => item.setAside({ signal: AbortSignal.abort() }), "abort"],
+])("run() fails the attempt if the callback catches the error of %s", async ([, decline, reason]) => {
+  const { queue, finish } = await started([1], (item) => decline(item).catch(() => {}), { maxAttempts: 1 });
+  await finish();
+  expect(await queue.failed.list()).toMatchObject([{ reason: expect.stringContaining(reason) }]);
+});
+
+test.for(["release", "deadLetter"] as const)(
+  "run() keeps the item if a caught %s() lacks permission",
+  async (method) => {
+    const client = await (await ownServer()).open();
+    const queue = new Queue(client, path, { maxAttempts: 1 });
+    await queue.put(1);
+    await client.create(`${path}/failed`, null, { acl: readAcl });
+    const stop = new AbortController();
+    const running = queue.run((item) => item[method]().catch(() => stop.abort()), { signal: stop.signal });
+    await Promise.allSettled([running]);
+    expect(await queue.size()).toBe(1);
+  },
+);
+
+test("run() lets the callback ack an item after a failed release()", async () => {
+  const { observer, finish, warnings } = await started([1], (item) =>
+    item.release({ delayMs: -3 }).catch(() => item.ack()),
+  );
+  await finish();
+  expect(warnings).toEqual([]);
   await expectEmpty(observer, path);
 });
 
