@@ -160,13 +160,15 @@ test.each([
 test("unlock --force deletes nothing at a path that is free, is not a lock, or is above a lock", async () => {
   await client.create("/plain/child", "mine", { parents: true });
   await using _lease = await new Mutex(client, "/above/lock").acquire();
-  const before = server.snapshot().znodes;
+  // The server can delete the containers of earlier tests at any time.
+  const stored = () => server.snapshot().znodes.filter(({ path }) => /^\/(plain|above)/.test(path));
+  const before = stored();
   for (const path of ["/plain", "/plain/child", "/above"]) {
     const called = await unlock(path, "--yes", "--force");
     expect(called).toMatchObject({ status: 1, stderr: expect.stringContaining(`${path} has no holder`) });
   }
   expect(await unlock("/missing", "--yes", "--force")).toMatchObject({ status: 3 });
-  expect(server.snapshot().znodes).toEqual(before);
+  expect(stored()).toEqual(before);
 });
 
 test("unlock --force exits with status 9 if the response to the delete is lost", async () => {

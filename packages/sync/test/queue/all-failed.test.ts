@@ -59,9 +59,15 @@ describe.for([
       });
     }
     await expect(queue.failed[method]()).rejects.toMatchObject({ code: "NOT_EMPTY" });
-    const before = JSON.stringify(server.snapshot());
+    // A timer deletes the ephemeral markers of earlier calls, which also changes the stats of their parents.
+    const stored = (): string[] =>
+      server
+        .snapshot()
+        .znodes.filter(({ lifetime }) => lifetime.kind !== "ephemeral")
+        .map((znode) => `${znode.path} ${znode.mzxid}`);
+    const before = stored();
     for (let trips = 0; trips < 10; trips++) await client.exists(path);
-    expect(JSON.stringify(server.snapshot()) === before).toBe(true);
+    expect(stored()).toEqual(before);
   });
 
   test("reports an unknown outcome if the client closes after the first batch", async () => {
