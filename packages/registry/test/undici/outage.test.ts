@@ -1,4 +1,4 @@
-import { mkdtemp, rm } from "node:fs/promises";
+import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type Client, connect, Permission } from "@quorate/core";
@@ -96,10 +96,15 @@ test("the first request in an outage reaches a service that was discovered with 
   expect(await caller()("orders")).toBe(200);
 });
 
-test("the first request in an outage uses the snapshot file if the base path was unreadable", async () => {
+test.for([
+  ["missing", undefined],
+  ["empty", ""],
+  ["blank", " \r\n"],
+])("the first request in an outage uses a service's snapshot if the names file is %s", async ([, content]) => {
   const directory = await mkdtemp(join(tmpdir(), "quorate-"));
   onTestFinished(() => rm(directory, { recursive: true }));
   const snapshotFile = join(directory, "services");
+  if (content !== undefined) await writeFile(snapshotFile, content);
   await client.setAcl("/services", [{ perms: Permission.admin, id: { scheme: "world", id: "anyone" } }]);
   const dispatcher = createDispatcher(registry, { snapshotFile });
   await (await request("http://orders.service/", { dispatcher })).body.dump();
