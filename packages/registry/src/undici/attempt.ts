@@ -60,7 +60,7 @@ class Attempt implements Observer {
     const observedHandler = observed(handler, this);
     try {
       const direct = { ...request, origin, path: `${basePath}${request.path}` };
-      this.#pool = context.pools.acquire(origin, !isUsedStream(request.body) && failover.hasOther(origin));
+      this.#pool = context.pools.acquire(origin, !isUsedStream(request) && failover.hasOther(origin));
       const sender = adapted(this.#pool.dispatcher, handler);
       const { servername } = request as { readonly servername?: string | null };
       const choosesServerName = protocol === "https:" && !servername && survivesWrongName(this.#pool.dispatcher);

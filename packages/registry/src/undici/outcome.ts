@@ -3,7 +3,7 @@ import type { Dispatcher } from "undici";
 import { isOwnError, isTimeout } from "../balancing/call-errors.ts";
 import type { CallOutcome } from "../balancing/ejection.ts";
 import type { RequestEnd } from "./observed-handler.ts";
-import { isAbortOf, signalOf } from "./waiting-requests.ts";
+import { isAbortOf, signalOf, uploadOf } from "./waiting-requests.ts";
 
 /** What the end of a request says about its instance. */
 export function outcomeOf(request: Dispatcher.DispatchOptions, end: RequestEnd, hasBadStatus: boolean): CallOutcome {
@@ -22,12 +22,12 @@ export function outcomeOf(request: Dispatcher.DispatchOptions, end: RequestEnd, 
 
 /** Whether another instance may take a request that failed before anything was sent. */
 export function isRetryable(request: Dispatcher.DispatchOptions, error: Error): boolean {
-  return !isOwnError(error) && !isAbortOf(request, error) && !isUsedStream(request.body);
+  return !isOwnError(error) && !isAbortOf(request, error) && !isUsedStream(request);
 }
 
 /** Whether the body is a stream that may have lost data, so that the request cannot be retried. */
-export function isUsedStream(body: unknown): boolean {
-  const stream = body as Partial<Readable> | null | undefined;
-  if (typeof stream?.pipe !== "function") return false;
+export function isUsedStream(request: Dispatcher.DispatchOptions): boolean {
+  const stream: Partial<Readable> | undefined = uploadOf(request);
+  if (stream === undefined) return false;
   return stream.readableDidRead !== false || stream.readableFlowing === true || stream.readable !== true;
 }

@@ -3,7 +3,7 @@ import * as undici from "undici";
 import type { ServiceInstance } from "../entry/service-instance.ts";
 import { failRequest } from "./compatibility.ts";
 import { type Handler, type Observer, observed } from "./observed-handler.ts";
-import { isAbortOf, signalOf, WaitingRequests } from "./waiting-requests.ts";
+import { isAbortOf, signalOf, uploadOf, WaitingRequests } from "./waiting-requests.ts";
 
 /**
  * After a certificate for another name, a `Client` of undici never sends a request again. Older pools and agents keep
@@ -56,6 +56,7 @@ export class ServerNames {
       this.#waiting.add(probe.outcome, {
         // A timeout that passed before the call must not count against the instance, so undici rejects that request.
         signal: signal?.aborted === true ? undefined : signal,
+        upload: uploadOf(tls.request),
         send: (error) => this.#resume(tls, probe.tls, error, earlier),
         reject: (error, isAborted) => failRequest(tls.handler, error, isAborted),
       });

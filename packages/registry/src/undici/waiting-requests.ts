@@ -1,3 +1,4 @@
+import type { Readable } from "node:stream";
 import { onAbort } from "@quorate/core/internal";
 import { type Dispatcher, errors } from "undici";
 
@@ -15,6 +16,12 @@ export function signalOf(request: Dispatcher.DispatchOptions): RequestSignal | n
   return (request as { readonly signal?: RequestSignal | null }).signal;
 }
 
+/** The body, if it is a Node.js stream. Like undici, this accepts legacy streams, such as those of `form-data`. */
+export function uploadOf({ body }: Dispatcher.DispatchOptions): Readable | undefined {
+  const stream = body as Readable | null | undefined;
+  return typeof stream?.pipe === "function" && typeof stream.on === "function" ? stream : undefined;
+}
+
 /** Whether the error is the reason of the request's own signal. */
 export function isAbortOf(request: Dispatcher.DispatchOptions, error: Error | undefined): boolean {
   return error !== undefined && error === signalOf(request)?.reason;
@@ -23,6 +30,7 @@ export function isAbortOf(request: Dispatcher.DispatchOptions, error: Error | un
 export interface WaitingRequest<T> {
   /** `fetch` passes no signal. It rejects on its own, and cancels the request before anything is sent. */
   readonly signal: RequestSignal | null | undefined;
+  readonly upload: Readable | undefined;
   send(discovered: T): void;
   reject(error: Error, isAborted: boolean): void;
 }
@@ -47,6 +55,7 @@ export class WaitingRequests {
     const abort = (): void => reject((signal?.reason as Error | undefined) ?? new errors.RequestAbortedError(), true);
     const unsubscribe = subscribe(signal, abort);
     this.#rejecters.add(reject);
+    request.upload?.on("error", (error) => reject(error, true));
     discovery
       .then((discovered) => {
         if (remove()) request.send(discovered);
