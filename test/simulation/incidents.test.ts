@@ -22,7 +22,7 @@ function logging(lines: string[]): ConnectOptions {
 }
 
 describe("delete() with recursive", () => {
-  it("rejects with NOT_EMPTY while elections keep refilling the tree, and then deposes no more leaders", () =>
+  it("starts only a few terms of running elections, whose candidates all rejoin", () =>
     simulate({ seed: 1 }, async (world) => {
       const { connectString } = world.ensemble({ members: 1 });
       let terms = 0;
@@ -32,14 +32,28 @@ describe("delete() with recursive", () => {
       }
       await sleep(500);
       const operator = await connect(connectString, distant(20));
+      await operator.delete("/app", { recursive: true });
+      await sleep(1_000);
+      expect(terms).toBeLessThanOrEqual(20);
+      for (const path of ["/app/a", "/app/b"]) expect(await operator.children(path)).toHaveLength(2);
+    }));
+
+  it("rejects with NOT_EMPTY while kept nodes keep refilling the tree, and then deletes no more znodes", () =>
+    simulate({ seed: 1 }, async (world) => {
+      const { connectString } = world.ensemble({ members: 1 });
+      const owner = await connect(connectString);
+      const paths = ["/app/a/node", "/app/b/node"];
+      for (const path of paths) await EphemeralNode.keep(owner, path, "");
+      const read = () => Promise.all(paths.map((path) => owner.get(path)));
+      const operator = await connect(connectString, distant(20));
       await expect(operator.delete("/app", { recursive: true, timeoutMs: 8_000 })).rejects.toMatchObject({
         code: "NOT_EMPTY",
         message: expect.stringMatching(/keep creating.*part of \/app is already deleted/),
       });
       await sleep(100);
-      const before = terms;
+      const before = await read();
       await sleep(1_000);
-      expect(terms).toBe(before);
+      expect(await read()).toEqual(before);
     }));
 
   it("outlasts a burst of creates, also after a tree that takes longer than its limit", () =>
