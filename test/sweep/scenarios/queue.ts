@@ -1,5 +1,5 @@
 import { Queue, type QueueItem, type QueueOptions } from "@quorate/sync";
-import { expect } from "vitest";
+import { expect, vi } from "vitest";
 import type { Scenario, Scene } from "../support/scenario.ts";
 import { pair, textAt } from "../support/steps.ts";
 import { sleep } from "../support/virtual-time.ts";
@@ -73,6 +73,36 @@ export const queueScenarios: readonly Scenario[] = [
       () => count("mine"),
     );
     expect(await count("theirs")).toBe(0);
+  }),
+  queued("Queue producers near maxItems", { maxItems: 2 }, async ({ mine, theirs, count, client, other, ...scene }) => {
+    const size = async (): Promise<number> => (await other.children("/queue/items")).length;
+    await theirs.put("first");
+    // The other producer competes for the last capacity right after the client under test has counted the items.
+    let onCounted = (): void => {};
+    const counted = new Promise<void>((resolve) => (onCounted = resolve));
+    const session = await scene.waits((call) => client.whenConnected(call));
+    const exists = session.exists.bind(session);
+    using _spy = vi.spyOn(session, "exists").mockImplementation(async (path, options) => {
+      const stat = await exists(path, options);
+      if (path === "/queue/items") onCounted();
+      return stat;
+    });
+    let most = 0;
+    scene.meanwhile(async ({ signal }) => {
+      await Promise.race([counted, sleep(1_500)]);
+      const putting = theirs.put("theirs", { signal }).catch(() => {});
+      await sleep(2_000);
+      most = await size();
+      await (await theirs.take()).ack();
+      await putting;
+    });
+    await scene.writes(
+      (call) => mine.put("mine", call),
+      () => count("mine"),
+    );
+    await scene.until(() => most > 0);
+    expect(most).toBeLessThanOrEqual(2);
+    expect(await size()).toBeLessThanOrEqual(2);
   }),
   queued("Queue consumer that waits and acks", {}, async ({ theirs, other, acl, take, ...scene }, round) => {
     scene.meanwhile(() => sleep(50).then(() => theirs.put("job", { key: "key" })));

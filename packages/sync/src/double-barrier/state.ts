@@ -1,6 +1,6 @@
 import { type Client, ConnectionLossError, type Session, type Transaction } from "@quorate/core";
-import { fieldsOf, joinPath, readOnOneConnection, tryParseJson, unlessAborted } from "@quorate/core/internal";
-import { ignoreNoNode, isConflict } from "@quorate/core/recipe";
+import { fieldsOf, joinPath, readInOrder, tryParseJson, unlessAborted } from "@quorate/core/internal";
+import { ignoreNoNode, isConflict, retryInSession } from "@quorate/core/recipe";
 
 /** Curator's name for the znode that marks the beginning of a round. */
 export const readyName = "ready";
@@ -36,12 +36,12 @@ export function readState(
   { path, ready: readyPath }: BarrierContext,
   signal: AbortSignal | undefined,
 ): Promise<BarrierState> {
-  return readOnOneConnection(session, async () => {
+  return retryInSession(session, async () => {
     signal?.throwIfAborted();
-    const [own, ready, names] = await Promise.all([
-      ignoreNoNode(session.get(path)),
-      ignoreNoNode(session.get(readyPath)),
-      ignoreNoNode(session.children(path)),
+    const [own, ready, names] = await readInOrder(session, [
+      () => ignoreNoNode(session.get(path)),
+      () => ignoreNoNode(session.get(readyPath)),
+      () => ignoreNoNode(session.children(path)),
     ]);
     return {
       version: own?.stat.version ?? 0,

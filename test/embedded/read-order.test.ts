@@ -1,0 +1,86 @@
+import { ConfigWatcher } from "@quorate/config";
+import { type Client, connect } from "@quorate/core";
+import { compareAndSet } from "@quorate/core/recipe";
+import { Mutex } from "@quorate/lock";
+import { ErrorCode } from "@quorate/protocol";
+import { Barrier, DoubleBarrier, Queue } from "@quorate/sync";
+import { EmbeddedServer } from "@quorate/testing";
+import { expect, test, vi } from "vitest";
+import { errorFromServer } from "../../packages/core/src/errors/server-errors.ts";
+import { coreOf } from "../../packages/core/src/session/session.ts";
+
+interface Case {
+  /** The request that is throttled once. */
+  readonly first: RegExp;
+  /** The read that must not be older. */
+  readonly next: RegExp;
+  readonly prepare: (client: Client) => Promise<() => Promise<unknown>>;
+}
+
+const cases: Record<string, Case> = {
+  "Queue.put()": {
+    first: /^exists \/a\/capacity$/,
+    next: /^exists \/a\/items$/,
+    async prepare(client) {
+      await new Queue(client, "/a", { maxItems: 2 }).put(1);
+      return () => new Queue(client, "/a", { maxItems: 2 }).put(2);
+    },
+  },
+  "Barrier.remove()": {
+    first: /^multi$/,
+    next: /^exists \/a$/,
+    prepare: async (client) => () => new Barrier(client, "/a").remove(),
+  },
+  "DoubleBarrier.enter()": {
+    first: /^getData \/a$/,
+    next: /^getData \/a\/ready$/,
+    prepare: async (client) => () => new DoubleBarrier(client, "/a", { members: 1 }).enter(),
+  },
+  "Mutex.revoke()": {
+    first: /^getData \/a$/,
+    next: /^getData \/a\/.*lock-/,
+    async prepare(client) {
+      await new Mutex(client, "/a").acquire();
+      return () => new Mutex(client, "/a").revoke();
+    },
+  },
+  "compareAndSet()": {
+    first: /^sync /,
+    next: /^exists \/a$/,
+    async prepare(client) {
+      await client.create("/a");
+      const base = await client.get("/a");
+      return () => compareAndSet(client, "/a", base, Buffer.from("1"), {});
+    },
+  },
+  "ConfigWatcher.set() with a history": {
+    first: /^getData .*\.history/,
+    next: /^getChildren2? .*\.history/,
+    async prepare(client) {
+      const config = await ConfigWatcher.open(client, "/a", { default: 0 as unknown, history: 3 });
+      return () => config.set(1);
+    },
+  },
+};
+
+test.each(Object.entries(cases))("%s repeats a pipelined read if the previous request was retried", async (_, each) => {
+  await using server = await EmbeddedServer.start();
+  await using client = await connect(server.connectString, { logger: false });
+  const call = await each.prepare(client);
+  const core = coreOf(client.session);
+  const request = core.request.bind(core);
+  let throttled: unknown;
+  const { mock } = vi.spyOn(core, "request").mockImplementation((operation) => {
+    if (throttled !== undefined || !each.first.test(describeRequest(operation))) return request(operation);
+    throttled = operation;
+    return Promise.reject(errorFromServer(ErrorCode.THROTTLED_OP, {}));
+  });
+  await call();
+  expect(throttled).toBeDefined();
+  const retry = mock.calls.findLastIndex(([operation]) => operation === throttled);
+  expect(describeRequest(mock.calls[retry + 1]?.[0] ?? { op: "none" })).toMatch(each.next);
+});
+
+function describeRequest(operation: { readonly op: string }): string {
+  return "path" in operation ? `${operation.op} ${String(operation.path)}` : operation.op;
+}
