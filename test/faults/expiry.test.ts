@@ -1,4 +1,5 @@
-import { type Client, connect } from "@quorate/core";
+import { ConfigTree, ConfigWatcher } from "@quorate/config";
+import { type Client, connect, digestAcl, openAcl, wireDriver } from "@quorate/core";
 import { Mutex } from "@quorate/lock";
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
@@ -167,4 +168,30 @@ test("the client survives five expiries in a row, and each session's ephemeral z
   expect(await client.children("/again")).toEqual([]);
   for (const id of ids) expect(await isLive(ensemble, id)).toBe(false);
   expect(await isLive(ensemble, client.session.id)).toBe(true);
+});
+
+test.for([
+  ["ConfigWatcher", "expiry"],
+  ["ConfigTree", "expiry"],
+  ["ConfigTree", "new key"],
+] as const)("%s is stale without read permission, and recovers despite the %s meanwhile", async ([reader, event]) => {
+  const path = `/denied-${reader}-${event}`;
+  const auth = { scheme: "digest", username: "operator", password: "secret" } as const;
+  await using operator = await connect(ensemble.connectString, { auth, driver: wireDriver() });
+  await client.create(path, '{"size":1}');
+  await using config = await (reader === "ConfigTree"
+    ? ConfigTree.open(client, path)
+    : ConfigWatcher.open(client, path));
+  const { id } = client.session;
+  await operator.setAcl(path, [digestAcl(auth.username, auth.password)]);
+  if (event === "expiry") {
+    await expire();
+    await eventually(() => client.state === "connected" && client.session.id !== id);
+  } else await operator.create(`${path}/key`, "1");
+  await eventually(() => config.unreadable.includes(path));
+  expect(config).toMatchObject({ stale: true, value: { size: 1 } });
+  await operator.setAcl(path, openAcl);
+  await operator.set(path, '{"size":2}');
+  await eventually(() => !config.stale && (config.value as { size: number }).size === 2);
+  expect(config.unreadable).toEqual([]);
 });

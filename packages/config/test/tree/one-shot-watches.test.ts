@@ -1,7 +1,10 @@
-import { type Transport, wireDriver } from "@quorate/core";
+import { join } from "node:path";
+import { creatorAcl, openAcl, type Transport, wireDriver } from "@quorate/core";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { eventually } from "../../../../test/support/eventually.ts";
 import { ownServer } from "../../../../test/support/own-server.ts";
 import { ConfigTree } from "../../src/index.ts";
+import { temporaryDirectory } from "../support/servers.ts";
 
 /** Delivers each frame after 20 ms, in a packet of its own. */
 function distant(transport: Transport): Transport {
@@ -95,3 +98,22 @@ test.for(["3.5.10", "3.9.6"] as const)(
     expect(pairs).toEqual([[1, 1]]);
   },
 );
+
+test("ConfigTree with one-shot watches starts from its snapshot and updates while one root is unreadable", async () => {
+  const { open } = await ownServer({ version: "3.5.10" });
+  const writer = await open({ auth: { scheme: "digest", username: "operator", password: "secret" } });
+  const [reader, roots] = [await open(), ["/a", "/b"]];
+  const snapshotFile = join(await temporaryDirectory(), "snapshot");
+  for (const path of ["/a/x", "/b/y"]) await writer.create(path, "0", { parents: true });
+  await (await ConfigTree.open(reader, roots, { snapshotFile })).close();
+  await writer.setAcl("/b", creatorAcl);
+  await expect(ConfigTree.open(reader, roots)).rejects.toMatchObject({ code: "NO_AUTH", path: "/b" });
+  await using tree = await ConfigTree.open(reader, roots, { snapshotFile });
+  expect([tree.value, tree.stale, tree.unreadable]).toEqual([{ x: 0, y: 0 }, true, ["/b"]]);
+  await writer.set("/a/x", "1");
+  await eventually(() => tree.value["x"] === 1);
+  await writer.set("/b/y", "1");
+  await writer.setAcl("/b", openAcl);
+  await eventually(() => !tree.stale);
+  expect(tree.value).toEqual({ x: 1, y: 1 });
+});
