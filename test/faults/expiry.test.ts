@@ -195,3 +195,32 @@ test.for([
   await eventually(() => !config.stale && (config.value as { size: number }).size === 2);
   expect(config.unreadable).toEqual([]);
 });
+
+// The watch finds a new znode with `exists`, and the cache then reads it with `getData`.
+test.for(["exists", "getData"] as const)(
+  "ConfigTree with one-shot watches publishes only whole transactions if the session expires during %s",
+  async (op, { skip }) => {
+    skip(client.capabilities.has("persistent-watches"));
+    // The native driver has no transactions.
+    await using writer = await connect(ensemble.connectString, { driver: wireDriver() });
+    const path = `/torn-${op}`;
+    const [user, password] = [`${path}/db/user`, `${path}/password`];
+    await client.create(password, "0", { parents: true });
+    await using tree = await ConfigTree.open(client, path);
+    const values: unknown[] = [];
+    tree.on("change", ({ value }) => values.push(value));
+    const { dropped } = routes.dropReply({ op, path: user });
+    const refusing = dropped.then(() => {
+      routes.mode = "refuse";
+    });
+    await writer.transaction().set(password, "1").create(`${path}/db`).create(user, "1").commit();
+    await refusing;
+    await expire();
+    await writer.transaction().set(password, "2").set(user, "2").commit();
+    // The outage outlasts the tree's wait for one-shot watches.
+    await eventually(() => tree.ageMs > 1_000);
+    routes.mode = "pass";
+    await eventually(() => !tree.stale);
+    expect(values).toEqual([{ db: { user: 2 }, password: 2 }]);
+  },
+);
