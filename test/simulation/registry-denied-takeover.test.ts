@@ -53,6 +53,18 @@ describe.for(["STATIC", "PERMANENT"] as const)(
         expect(await storedPort()).toBe(2);
       }));
 
+    it.for(["10s", "40s", "70s"] as const)("leaves the entry to a process that is denied %s later", (delay) =>
+      simulate({ seed: 1 }, async (world) => {
+        const { admin, start, storedPort } = await restart(world);
+        await world.run(delay);
+        await start(3);
+        await world.run("1s");
+        await admin.setAcl(path, openAcl);
+        await world.run("2m");
+        expect(await storedPort()).toBe(3);
+      }),
+    );
+
     it("does not overwrite the entry of a process that starts after the correction", () =>
       simulate({ seed: 1 }, async (world) => {
         const { admin, start, storedPort } = await restart(world);
