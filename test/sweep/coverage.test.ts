@@ -18,7 +18,7 @@ const exempt = {
   isNotPublic: [
     /^(instanceReader|ServiceRegistry\.hasDiscovered)$/,
     /^(Mutex|MultiLock|Semaphore)\.(take|tryTake)$/,
-    /^((Dubbo)?Registration\.open|LeasedItem\.(deliver|deadLetterInvalid|failedCall|holdOf|leaseOf|timeOut))$/,
+    /^((Dubbo)?Registration\.open|LeasedItem\.(deliver|deadLetterInvalid|failedCall|holdOf|isDeclined|leaseOf|timeOut))$/,
   ],
   isReExportedFromCore: [/^Client\./],
   isDeprecatedAndOnlyDelegates: [/^(StripedLock\.\w+|FailedItems\.putBack|LeasedItem\.setAside)$/],
