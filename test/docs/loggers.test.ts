@@ -56,6 +56,8 @@ it.each(Object.entries(loggers))(
     await using server = await EmbeddedServer.start();
     await using client = await connect([server.connectString], { logger: create(stream) });
     expect(output).toContain("3.7 or newer");
+    client.logger.error(new Error("passed as the message") as never);
+    await eventually(() => expect(output).toContain("passed as the message"));
     const errors = [
       new Error("card declined", { cause: new Error("bank away") }),
       Object.freeze(new Error("card declined", { cause: "bank away" })),
