@@ -54,3 +54,7 @@ test("export does not warn of locks, ephemeral znodes or deletions during the wa
   });
   expect(called).toMatchObject({ status: 0, stderr: "" });
 });
+
+test("export does not warn of a new znode if none was deleted during the walk", async () => {
+  expect(await exportDuring(() => client.create("/app/items/b", "1"))).toMatchObject({ status: 0, stderr: "" });
+});
