@@ -106,7 +106,7 @@ interface FoldProps<One> {
   /** The number of further elements that are missing from `all`. */
   readonly unlisted?: number;
   /** Selects the elements that are shown even beyond the first ones. */
-  readonly isPinned?: (one: One) => boolean;
+  readonly isPinned?: (one: One, index: number) => boolean;
 }
 
 /** The first rows of a list, and a button for more. */
@@ -119,7 +119,7 @@ export function Fold<One>({
   isPinned,
 }: FoldProps<One>): JSX.Element {
   const limit = useSignal(first);
-  const shown = all.filter((one, index) => index < limit.value || isPinned?.(one) === true);
+  const shown = all.filter((one, index) => index < limit.value || isPinned?.(one, index) === true);
   const rest = all.length - shown.length;
   return (
     <>

@@ -5,7 +5,7 @@ import { counted, formatBytes } from "../format.ts";
 import { Age, Fold, ParticipantChip } from "../parts.tsx";
 import { linkTo } from "../route.ts";
 import { allowChanges } from "../state.ts";
-import { isWantedJob, jobPathsIn } from "./filter.ts";
+import { isWantedJob, jobPathsIn, shownAmong } from "./filter.ts";
 import { UserText } from "./user-text.tsx";
 
 const shownFailures = 5;
@@ -37,14 +37,12 @@ export function QueueRow({ item }: { readonly item: QueueItem }): JSX.Element {
       {total > 0 && (
         <p class="line">
           <span class="muted">{claimed.length === 0 ? "none claimed" : "claimed by"}</span>
-          {claimed
-            .filter((claim, index) => index < shownFailures || isWantedJob(claim))
-            .map((claim) => (
-              <ParticipantChip key={claim.path} participant={claim} as="holds">
-                <Age since={claim.sinceMs} />
-                <JobId of={claim} />
-              </ParticipantChip>
-            ))}
+          {claimed.filter(shownAmong(claimed, shownFailures)).map((claim) => (
+            <ParticipantChip key={claim.path} participant={claim} as="holds">
+              <Age since={claim.sinceMs} />
+              <JobId of={claim} />
+            </ParticipantChip>
+          ))}
         </p>
       )}
       {![...claimed, ...failed].some(isWantedJob) &&
@@ -64,7 +62,7 @@ export function QueueRow({ item }: { readonly item: QueueItem }): JSX.Element {
           first={shownFailures}
           as="failures"
           unlisted={failedCount - failed.length}
-          isPinned={isWantedJob}
+          isPinned={shownAmong(failed, shownFailures)}
         />
       )}
     </div>

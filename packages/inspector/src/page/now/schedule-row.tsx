@@ -58,6 +58,7 @@ export function ScheduleRow({ item }: { readonly item: ScheduleItem }): JSX.Elem
             </li>
           )}
           first={shownErrors}
+          isPinned={shownAmong(errors, shownErrors)}
           as="failures"
         />
       )}

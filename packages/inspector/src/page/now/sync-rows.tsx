@@ -2,6 +2,7 @@ import type { JSX } from "preact";
 import type { BarrierItem, CounterItem, DoubleBarrierItem, LatchItem, WorkerIdsItem } from "../../view.ts";
 import { counted } from "../format.ts";
 import { Age, Fold, Name, ParticipantChip, Time } from "../parts.tsx";
+import { shownAmong } from "./filter.ts";
 import { maxInRow, Participants, Waiters } from "./rows.tsx";
 
 const maxWorkerIds = 12;
@@ -62,11 +63,12 @@ interface NamesProps {
 }
 
 function Names({ label, of, more = 0 }: NamesProps): JSX.Element {
-  const rest = of.length + more - maxInRow;
+  const shown = of.filter(shownAmong(of, maxInRow));
+  const rest = of.length + more - shown.length;
   return (
     <span class="line wide">
       <span class="muted">{label}</span>
-      {of.slice(0, maxInRow).map((name, index) => (
+      {shown.map((name, index) => (
         <span key={index} class="participant off">
           <Name of={name} />
         </span>
@@ -97,6 +99,7 @@ export function CounterRow({ item }: { readonly item: CounterItem }): JSX.Elemen
 export function WorkerIdsRow({ item }: { readonly item: WorkerIdsItem }): JSX.Element {
   const { holders, waiting, leased, more = 0 } = item;
   const omittedHolders = leased - holders.length;
+  const isShown = shownAmong(holders, maxWorkerIds);
   const row = (holder: WorkerIdsItem["holders"][number]): JSX.Element => (
     <li key={holder.path}>
       <strong>id {holder.workerId}</strong>
@@ -109,7 +112,14 @@ export function WorkerIdsRow({ item }: { readonly item: WorkerIdsItem }): JSX.El
     <>
       <span>{counted(leased, "id")} leased</span>
       <div class="wide">
-        <Fold all={holders} row={row} first={maxWorkerIds} as="instances" unlisted={omittedHolders} />
+        <Fold
+          all={holders}
+          row={row}
+          first={maxWorkerIds}
+          as="instances"
+          unlisted={omittedHolders}
+          isPinned={isShown}
+        />
       </div>
       <Waiters of={waiting} more={more - omittedHolders} />
     </>
