@@ -5,6 +5,7 @@ import { now } from "../clock.ts";
 import { counted, duration, shortDuration, timeOf } from "../format.ts";
 import { Fold, Name, Time } from "../parts.tsx";
 import { allowChanges } from "../state.ts";
+import { shownAmong } from "./filter.ts";
 import { isFailure, problemsOf } from "./problems.ts";
 import { UserText } from "./user-text.tsx";
 
