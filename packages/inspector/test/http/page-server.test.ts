@@ -264,3 +264,11 @@ test("sendEvents() applies backpressure and disconnects a client that stops read
     vi.useRealTimers();
   }
 });
+
+test("more than ten open pages cause no MaxListenersExceededWarning", async () => {
+  using emitWarning = vi.spyOn(process, "emitWarning");
+  const web = await Web.serve((await inspected()).handle);
+  const pages = await Promise.all(Array.from({ length: 12 }, () => fetch(`http://${web.host}/updates`)));
+  await Promise.all(pages.map(async ({ body }) => body?.cancel()));
+  expect(emitWarning).not.toHaveBeenCalled();
+});

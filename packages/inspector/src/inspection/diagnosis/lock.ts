@@ -5,17 +5,18 @@ import { type Condition, counted, type DiagnosisContext, lastDeletion } from "./
 import type { TimeRange } from "./timeline.ts";
 
 export function lockConditions(lock: LockItem, context: DiagnosisContext): Condition[] {
-  const { holders, waiting, more = 0 } = lock;
+  const { holders, waiting, more = 0, moreHolders = 0 } = lock;
   const holder = holders.find(({ unreadable }) => unreadable !== true);
   if (holder === undefined || waiting.length === 0) return [];
   const knownMs = Math.max(holder.sinceMs, context.observed?.heldSinceMs(holder) ?? 0);
   const { earliestMs, latestMs } = handover(lock, holder, context);
   const sinceMs = Math.max(knownMs, latestMs);
-  const waiters = counted(waiting.length + more, "waiter");
+  const count = waiting.length + more - moreHolders;
+  const waiters = counted(count, "waiter");
   return [
     {
       code: "lock-blocked",
-      count: waiting.length + more,
+      count,
       summary: `held too long, ${waiters}`,
       message: `held too long by ${holder.id}, with ${waiters}`,
       advice: "Check whether the holder is stuck. 'quorate unlock' asks it to release the lock.",

@@ -3,7 +3,7 @@ import { contenderOf } from "@quorate/lock";
 import type { LockItem, LockParticipant, Participant } from "../../view.ts";
 import type { Layout, ZnodeTree } from "./layout.ts";
 import { isContender, isReader, locksAt } from "./lock-state.ts";
-import { identityOf, listParticipants, omittedCount, participantOf } from "./participant.ts";
+import { identityOf, listParticipants, maxParticipants, omittedCount, participantOf } from "./participant.ts";
 import { childrenWithPermits, semaphoreLimit } from "./semaphore-limit.ts";
 
 /** Locks of `@quorate/lock`, Apache Curator and kazoo. */
@@ -40,6 +40,7 @@ export const lockLayout: Layout<LockItem> = {
         holders: listParticipants(holders, read),
         waiting: listParticipants(waiting, read),
         ...omittedCount(holders, waiting),
+        ...(holders.length > maxParticipants && { moreHolders: holders.length - maxParticipants }),
         ...(type === "semaphore" && { permits: holders.length }),
         ...(limit !== undefined && { limit }),
       },

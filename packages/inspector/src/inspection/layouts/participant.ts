@@ -3,7 +3,7 @@ import { hex, nodeName } from "@quorate/core/internal";
 import type { Participant } from "../../view.ts";
 
 /** The maximum number of participants in one list. Thousands would bloat every update without being useful. */
-const maxParticipants = 500;
+export const maxParticipants = 500;
 
 /** Longer strings from znodes, such as ids, are truncated. */
 const maxTextLength = 500;

@@ -1,0 +1,139 @@
+import { type Client, connect } from "@quorate/core";
+import { Group } from "@quorate/liveness";
+import { Semaphore } from "@quorate/lock";
+import { EmbeddedServer } from "@quorate/testing";
+import type { Browser, Page } from "playwright-core";
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
+import { eventually } from "../support/eventually.ts";
+import { hasChromium, launchChromium } from "./support/page.ts";
+import { QuorateProcess } from "./support/quorate.ts";
+
+describe.skipIf(!hasChromium)("quorate ui", () => {
+  let browser: Browser;
+  let server: EmbeddedServer;
+  let client: Client;
+  let page: Page;
+  let serving: QuorateProcess | undefined;
+
+  beforeAll(async () => {
+    browser = await launchChromium();
+  });
+  afterAll(() => browser.close());
+  beforeEach(async () => {
+    server = await EmbeddedServer.start();
+    client = await connect(server.connectString);
+    page = await browser.newPage({ viewport: { width: 390, height: 800 } });
+  });
+  afterEach(async () => {
+    await page.close();
+    await serving?.[Symbol.asyncDispose]();
+    await client.close();
+    await server[Symbol.asyncDispose]();
+  });
+
+  async function show(path = "/app", chroot = ""): Promise<QuorateProcess> {
+    serving = new QuorateProcess(["ui", "--no-open", "--path", path], { connect: server.connectString + chroot });
+    await serving.waitForOutput(/^http:.*$/m);
+    await page.goto(serving.stdout.trim());
+    return serving;
+  }
+  const expectTexts = (selector: string, texts: readonly unknown[]): Promise<unknown> =>
+    eventually(async () => expect(await page.locator(selector).allTextContents()).toEqual(texts));
+  const expectTitle = (title: string): Promise<unknown> =>
+    eventually(async () => expect(await page.title()).toBe(title));
+
+  /** Creates ephemeral sequential znodes. */
+  async function createMany(count: number, prefix: string, dataOf = (_index: number): string => ""): Promise<void> {
+    const create = (index: number): Promise<unknown> =>
+      client.create(prefix, dataOf(index), { mode: "ephemeral-sequential", parents: true });
+    await create(0);
+    await Promise.all(Array.from({ length: count - 1 }, (_, index) => create(index + 1)));
+  }
+  const drainedEntry = (address: string): string =>
+    JSON.stringify({ name: "api", id: "a", address, enabled: false, registrationTimeUTC: 1 });
+
+  test("warns while its path does not exist", async () => {
+    await show();
+    await expectTexts("main > p, h1", [expect.stringContaining("/app does not exist"), "Cannot rule out problems"]);
+    await expectTitle("incomplete · Quorate");
+    await client.create("/app", null);
+    await expectTexts(".unchecked, h1", ["No problems"]);
+  });
+
+  test("warns in each view while a znode is unreadable", async () => {
+    await client.create("/app/orders", null, { parents: true });
+    await client.setAcl("/app/orders", [{ perms: 30, id: { scheme: "world", id: "anyone" } }]);
+    await show();
+    await expectTexts("h1", ["Cannot rule out problems"]);
+    await page.getByRole("link", { name: "Over time" }).click();
+    await expectTexts(".unchecked, h1", [expect.stringContaining("such as /app/orders"), "Ownership history"]);
+  });
+
+  test("claims no health after the inspector has stopped", async () => {
+    const ui = await show("/");
+    await expectTexts("h1, .summary", ["No problems", "all healthy"]);
+    await ui[Symbol.asyncDispose]();
+    await expectTexts("h1, .summary", ["Cannot rule out problems", "health unknown"]);
+  });
+
+  test("says in the title that a hidden tab is paused", async () => {
+    await show("/");
+    await expectTexts("h1", ["No problems"]);
+    for (const isHidden of [true, false]) {
+      await page.evaluate(`Object.defineProperty(document, "hidden", { value: ${isHidden}, configurable: true });
+        document.dispatchEvent(new Event("visibilitychange"))`);
+      await expectTitle(isHidden ? "paused · Quorate" : "Quorate");
+    }
+  });
+
+  test("names the chroot in the header and the title", async () => {
+    await client.create("/staging", null);
+    await show("/", "/staging");
+    await expectTexts("header .path", ["chroot /staging"]);
+    await expectTitle("/staging · Quorate");
+  });
+
+  test("lists members that resemble queue items or instances as a group, and has no tiles for unused recipes", async () => {
+    const group = new Group(client, "/app/workers");
+    await group.join("queue-worker-1700000000000");
+    await group.join("api-1", JSON.stringify({ id: "api-1", name: "api" }));
+    await show();
+    await expectTexts(".tile .number", ["1 server", "2 members"]);
+  });
+
+  test("counts text as a configuration, but not a semaphore's limit", async () => {
+    for (const limit of [8, 2 ** 31 - 1]) {
+      const shared = { path: `/app/config/limit-${limit}`, initial: 1 };
+      await new Semaphore(client, "/exports", { limit: shared }).setLimit(limit);
+    }
+    await client.create("/app/config/retries", "1000");
+    await show();
+    await expectTexts("#config h3", ["/app/config/retries"]);
+    await expectTexts(".tile .number", ["1 server", "1 znode"]);
+  });
+
+  test("counts more than 500 participants in the tiles", async () => {
+    await createMany(510, "/app/lock/a__READ__");
+    await createMany(501, "/app/lock/a__WRIT__");
+    await createMany(503, "/app/leader/a-latch-");
+    await createMany(503, "/app/api/a", () => drainedEntry("host"));
+    await client.create("/app/api/z", drainedEntry("host").replace("false", "true"));
+    await createMany(505, "/app/group/a");
+    await createMany(506, "/app/queue/taken/entry-100-");
+    await createMany(507, "/app/shards/members/member-");
+    await show();
+    const counts = [/1 server/, /501 waiting/, /502 on standby/, /504.*503 drained/, /505/, /506 claimed/, /507/];
+    await expectTexts(
+      ".tile",
+      counts.map((count): unknown => expect.stringMatching(count)),
+    );
+    await client.delete("/app/api/z");
+    await page.getByRole("heading", { name: "Services without instances" }).waitFor();
+  });
+
+  test("sorts instances by address", async () => {
+    await createMany(3, "/app/api/a", (index) => drainedEntry(`10.0.0.${10 - index}`));
+    await show();
+    await expectTexts("#service", [expect.stringMatching(/10\.0\.0\.8.*10\.0\.0\.9.*10\.0\.0\.10/)]);
+  });
+});
