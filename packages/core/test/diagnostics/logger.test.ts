@@ -48,3 +48,9 @@ it.for<[string, (write: (message: unknown) => boolean) => Logger]>([
   logger.error(new Error("no route") as never, { job: 1 });
   expect(lines).toEqual([expect.stringContaining("disk full"), expect.stringContaining("no route")]);
 });
+
+it("pino receives a plain object that is passed as the message unchanged", () => {
+  const pino = { ...silentLogger, warn: vi.fn(), [Symbol.for("pino.serializers")]: {} };
+  resolveLogger(pino).warn({ orderId: 7 } as never);
+  expect(pino.warn).toHaveBeenCalledWith({}, { orderId: 7 });
+});
