@@ -18,12 +18,12 @@ useClient(
   { scope: "test" },
 );
 
-/** Runs `change` after the export has listed the job, and before it reads the job with `method`. */
-function exportDuring(change: () => Promise<unknown>, method: "get" | "getAcl" = "get"): Promise<Called> {
+/** Runs `change` after the export has listed the znode `at`, and before it reads that znode with `method`. */
+function exportDuring(change: () => Promise<unknown>, method: "get" | "getAcl" = "get", at = job): Promise<Called> {
   const read = client[method].bind(client);
   let changing: Promise<unknown> | undefined;
   const spy = vi.spyOn(Client.prototype, method).mockImplementation(async (path: string) => {
-    if (path === job) await (changing ??= change());
+    if (path === at) await (changing ??= change());
     return (await read(path)) as never;
   });
   onTestFinished(() => spy.mockRestore());
@@ -57,4 +57,9 @@ test("export does not warn of locks, ephemeral znodes or deletions during the wa
 
 test("export does not warn of a new znode if none was deleted during the walk", async () => {
   expect(await exportDuring(() => client.create("/app/items/b", "1"))).toMatchObject({ status: 0, stderr: "" });
+});
+
+test("export warns of a znode that moves between the reads of its new and its old directory", async () => {
+  const move = () => client.transaction().delete(job).create("/app/failed/a", "1").commit();
+  expect((await exportDuring(move, "get", "/app/items")).stderr).toContain("lacks /app/failed/a,");
 });
