@@ -11,7 +11,7 @@ import { argv, env } from "node:process";
 import { fileURLToPath } from "node:url";
 import { connect } from "@quorate/core";
 import { markdownTable } from "markdown-table";
-import { startEnsemble } from "../support/ensembles.ts";
+import { startEnsemble } from "../support/servers/ensembles.ts";
 import { medianOf, type Sample } from "./measure.ts";
 import type { RunScenario } from "./peer-process.ts";
 import { type PeerName, peerNames } from "./peers/peer.ts";

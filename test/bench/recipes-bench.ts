@@ -27,7 +27,7 @@
 import { writeFile } from "node:fs/promises";
 import { env } from "node:process";
 import { parseArgs } from "node:util";
-import { startEnsemble } from "../support/ensembles.ts";
+import { startEnsemble } from "../support/servers/ensembles.ts";
 import { compare, type Result, resultTable, verdictsOf, verdictTable } from "./recipes/compare.ts";
 import { DurableServers } from "./recipes/durable-servers.ts";
 import { failoverTable, measureFailover } from "./recipes/failover.ts";

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { ZooKeeperEnsemble } from "@quorate/testing";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { startEnsemble } from "../support/ensembles.ts";
+import { startEnsemble } from "../support/servers/ensembles.ts";
 import { check, type RuleName } from "./checker/check.ts";
 import { type RoundOptions, runRound } from "./harness/round.ts";
 import type { ContenderFault } from "./schedule/faults.ts";

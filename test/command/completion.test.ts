@@ -6,8 +6,8 @@ import { EmbeddedServer } from "@quorate/testing";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { isInstalled } from "../../scripts/environment/packages.mjs";
 import { eventually } from "../support/eventually.ts";
-import { refusingPort } from "../support/refusing-port.ts";
-import { RunningProcess } from "../support/running-process.ts";
+import { refusingPort } from "../support/network/refusing-port.ts";
+import { RunningProcess } from "../support/process/running-process.ts";
 import { quorate } from "./support/quorate.ts";
 
 let server: EmbeddedServer;

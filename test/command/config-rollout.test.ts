@@ -5,7 +5,7 @@ import { ConfigWatcher } from "@quorate/config";
 import { connect } from "@quorate/core";
 import { expect, inject, onTestFinished, test } from "vitest";
 import * as z from "zod";
-import { ownPath } from "../support/own-path.ts";
+import { ownPath } from "../support/servers/own-path.ts";
 import { quorate } from "./support/quorate.ts";
 
 test("config set --schema --wait on a real ensemble exits with 0 if applied, 2 if invalid and 1 if rejected", async () => {

@@ -2,7 +2,7 @@ import { connect } from "@quorate/core";
 import { EmbeddedServer } from "@quorate/testing";
 import { expect, inject, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
-import type { Result } from "../support/running-process.ts";
+import type { Result } from "../support/process/running-process.ts";
 import { QuorateProcess, quorate } from "./support/quorate.ts";
 
 function expectAllSteps({ status, stdout, stderr }: Result): void {

@@ -5,9 +5,9 @@ import { connect } from "@quorate/core";
 import type { ZooKeeperEnsemble } from "@quorate/testing";
 import { generate } from "selfsigned";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { startEnsemble } from "../support/ensembles.ts";
-import { refusingPort } from "../support/refusing-port.ts";
-import { addressOf } from "../support/wire.ts";
+import { refusingPort } from "../support/network/refusing-port.ts";
+import { addressOf } from "../support/network/wire.ts";
+import { startEnsemble } from "../support/servers/ensembles.ts";
 import { called } from "./support/quorate.ts";
 
 interface Finding {

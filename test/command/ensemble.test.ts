@@ -6,11 +6,11 @@ import { basename, join } from "node:path";
 import { connect } from "@quorate/core";
 import { LocalCluster } from "@quorate/testing";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { provider } from "../support/ensembles.ts";
 import { eventually } from "../support/eventually.ts";
-import { dockerLeftovers } from "../support/leftovers.ts";
-import { providersHere } from "../support/providers.ts";
-import { refusingPort } from "../support/refusing-port.ts";
+import { refusingPort } from "../support/network/refusing-port.ts";
+import { provider } from "../support/servers/ensembles.ts";
+import { dockerLeftovers } from "../support/servers/leftovers.ts";
+import { providersHere } from "../support/servers/providers.ts";
 import { QuorateProcess, quorate, quorateJson } from "./support/quorate.ts";
 
 interface View {

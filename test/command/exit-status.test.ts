@@ -5,9 +5,9 @@ import { connect } from "@quorate/core";
 import type { EmbeddedServer } from "@quorate/testing";
 import { beforeAll, expect, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
-import { waitForContenders } from "../support/lock-queue.ts";
-import { refusingPort } from "../support/refusing-port.ts";
-import { RunningProcess } from "../support/running-process.ts";
+import { refusingPort } from "../support/network/refusing-port.ts";
+import { RunningProcess } from "../support/process/running-process.ts";
+import { waitForContenders } from "../support/recipes/lock-queue.ts";
 import { useServer } from "../support/use-server.ts";
 import { QuorateProcess, quorate } from "./support/quorate.ts";
 

@@ -3,8 +3,8 @@ import { join, resolve } from "node:path";
 import { connect } from "@quorate/core";
 import { Queue } from "@quorate/sync";
 import { beforeAll, expect, test } from "vitest";
-import { skipWithout } from "../support/platform.ts";
-import { RunningProcess } from "../support/running-process.ts";
+import { skipWithout } from "../support/process/platform.ts";
+import { RunningProcess } from "../support/process/running-process.ts";
 import { useServer } from "../support/use-server.ts";
 
 let options: { readonly connect: string };

@@ -5,7 +5,7 @@ import { Mutex } from "@quorate/lock";
 import type { EmbeddedServer } from "@quorate/testing";
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
 import { isInstalled } from "../../scripts/environment/packages.mjs";
-import { RunningProcess } from "../support/running-process.ts";
+import { RunningProcess } from "../support/process/running-process.ts";
 import { useServer } from "../support/use-server.ts";
 import { QuorateProcess, quorate } from "./support/quorate.ts";
 

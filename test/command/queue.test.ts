@@ -3,7 +3,7 @@ import { Queue } from "@quorate/sync";
 import type { EmbeddedServer } from "@quorate/testing";
 import { describe, expect, inject, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
-import { ownPath } from "../support/own-path.ts";
+import { ownPath } from "../support/servers/own-path.ts";
 import { useServer } from "../support/use-server.ts";
 import { QuorateProcess, quorate } from "./support/quorate.ts";
 

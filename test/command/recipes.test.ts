@@ -8,8 +8,8 @@ import { Shards } from "@quorate/shards";
 import type { EmbeddedServer } from "@quorate/testing";
 import { expect, inject, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
-import { contendersAt, waitForContenders } from "../support/lock-queue.ts";
-import { ownPath } from "../support/own-path.ts";
+import { contendersAt, waitForContenders } from "../support/recipes/lock-queue.ts";
+import { ownPath } from "../support/servers/own-path.ts";
 import { useServer } from "../support/use-server.ts";
 import { called, calledJson, QuorateProcess, quorate } from "./support/quorate.ts";
 

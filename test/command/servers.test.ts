@@ -5,13 +5,13 @@ import { connect } from "@quorate/core";
 import { EmbeddedServer } from "@quorate/testing";
 import { afterAll, beforeAll, expect, inject, test } from "vitest";
 import { PortReservation } from "../../packages/testing/src/ensemble/free-ports.ts";
-import { makeCertificates } from "../support/certificates.ts";
-import { startEnsemble } from "../support/ensembles.ts";
 import { eventually } from "../support/eventually.ts";
-import { ownPath } from "../support/own-path.ts";
-import { providersHere } from "../support/providers.ts";
-import { type RefusingPort, refusingPort } from "../support/refusing-port.ts";
-import { RunningProcess } from "../support/running-process.ts";
+import { type RefusingPort, refusingPort } from "../support/network/refusing-port.ts";
+import { RunningProcess } from "../support/process/running-process.ts";
+import { makeCertificates } from "../support/security/certificates.ts";
+import { startEnsemble } from "../support/servers/ensembles.ts";
+import { ownPath } from "../support/servers/own-path.ts";
+import { providersHere } from "../support/servers/providers.ts";
 import { called, calledJson, quorate } from "./support/quorate.ts";
 
 interface Status {

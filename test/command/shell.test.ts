@@ -5,8 +5,8 @@ import type { EmbeddedServer } from "@quorate/testing";
 import { describe, expect, inject, test } from "vitest";
 import { isInstalled } from "../../scripts/environment/packages.mjs";
 import { eventually } from "../support/eventually.ts";
-import { ownPath } from "../support/own-path.ts";
-import { RunningProcess } from "../support/running-process.ts";
+import { RunningProcess } from "../support/process/running-process.ts";
+import { ownPath } from "../support/servers/own-path.ts";
 import { useServer } from "../support/use-server.ts";
 import { QuorateProcess, quorate } from "./support/quorate.ts";
 

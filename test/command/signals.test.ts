@@ -7,9 +7,9 @@ import { connect } from "@quorate/core";
 import { beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { isInstalled } from "../../scripts/environment/packages.mjs";
 import { eventually } from "../support/eventually.ts";
-import { contendersAt } from "../support/lock-queue.ts";
-import { platformHas } from "../support/platform.ts";
-import { RunningProcess } from "../support/running-process.ts";
+import { platformHas } from "../support/process/platform.ts";
+import { RunningProcess } from "../support/process/running-process.ts";
+import { contendersAt } from "../support/recipes/lock-queue.ts";
 import { useServer } from "../support/use-server.ts";
 import { bin, called, QuorateProcess } from "./support/quorate.ts";
 

@@ -5,7 +5,7 @@ import { gzipSync } from "node:zlib";
 import { type Client, connect } from "@quorate/core";
 import { Queue } from "@quorate/sync";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { RunningProcess } from "../support/running-process.ts";
+import { RunningProcess } from "../support/process/running-process.ts";
 import { type ServerScene, useServer } from "../support/use-server.ts";
 import { type QuorateOptions, QuorateProcess, quorate } from "./support/quorate.ts";
 

@@ -7,11 +7,11 @@ import { promisify } from "node:util";
 import { connect } from "@quorate/core";
 import type { ZooKeeperEnsemble } from "@quorate/testing";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { type Certificates, makeCertificates } from "../support/certificates.ts";
-import { startEnsemble } from "../support/ensembles.ts";
-import { ownPath } from "../support/own-path.ts";
-import type { Result } from "../support/running-process.ts";
-import { addressOf } from "../support/wire.ts";
+import { addressOf } from "../support/network/wire.ts";
+import type { Result } from "../support/process/running-process.ts";
+import { type Certificates, makeCertificates } from "../support/security/certificates.ts";
+import { startEnsemble } from "../support/servers/ensembles.ts";
+import { ownPath } from "../support/servers/own-path.ts";
 import { called, calledJson, QuorateProcess, quorate } from "./support/quorate.ts";
 
 const passphrase = "open-sesame-4711";

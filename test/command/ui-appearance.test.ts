@@ -7,7 +7,7 @@ import { FaultProxy } from "@quorate/testing";
 import type { Locator, Page } from "playwright-core";
 import { afterAll, beforeAll, beforeEach, describe, expect, inject, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
-import { ownPath } from "../support/own-path.ts";
+import { ownPath } from "../support/servers/own-path.ts";
 import { hasChromium, type InspectorPage, openInspector } from "./support/page.ts";
 
 const suffixes = ["x2x4z", "k8m2p", "q7w9r"];

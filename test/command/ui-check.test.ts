@@ -7,7 +7,7 @@ import { Shards } from "@quorate/shards";
 import { Queue } from "@quorate/sync";
 import { afterAll, beforeAll, describe, expect, inject, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
-import { ownPath } from "../support/own-path.ts";
+import { ownPath } from "../support/servers/own-path.ts";
 import { hasChromium, openInspector } from "./support/page.ts";
 import { called } from "./support/quorate.ts";
 

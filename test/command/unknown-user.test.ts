@@ -3,7 +3,7 @@ import { resolve } from "node:path";
 import { EmbeddedServer } from "@quorate/testing";
 import { describe, expect, test } from "vitest";
 import { queryServer } from "../../packages/testing/src/ensemble/ensemble-member.ts";
-import { RunningProcess } from "../support/running-process.ts";
+import { RunningProcess } from "../support/process/running-process.ts";
 
 /** Only root can change its user id, so a preloaded module makes the lookups fail as they do for such a user. */
 const preload = `

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { type RefusingPort, refusingPort } from "../support/refusing-port.ts";
+import { type RefusingPort, refusingPort } from "../support/network/refusing-port.ts";
 import { quorate } from "./support/quorate.ts";
 
 let closedPort: RefusingPort;

@@ -15,11 +15,11 @@ import {
 import { FaultProxy } from "@quorate/testing";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, inject, test } from "vitest";
 import { bytes, text } from "../support/bytes.ts";
-import { statesOf, treeOf } from "../support/cached-tree.ts";
+import { statesOf, treeOf } from "../support/client/cached-tree.ts";
+import { follow } from "../support/client/watching.ts";
 import { eventually } from "../support/eventually.ts";
 import { failureOf } from "../support/failures.ts";
-import { follow } from "../support/watching.ts";
-import { addressOf } from "../support/wire.ts";
+import { addressOf } from "../support/network/wire.ts";
 import { recordedRelease } from "./support/real-cluster.ts";
 import { sessionTimeoutLimits } from "./support/settings.ts";
 import { type RunningTarget, targets } from "./targets.ts";

@@ -1,7 +1,7 @@
 import { allCapabilities } from "@quorate/core/driver";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { addressOf } from "../support/wire.ts";
+import { addressOf } from "../support/network/wire.ts";
 import { randomSteps } from "./suite/random-steps.ts";
 import { perform } from "./support/perform.ts";
 import { script } from "./support/steps.ts";

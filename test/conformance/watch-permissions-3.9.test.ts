@@ -1,9 +1,9 @@
 import { wireDriver } from "@quorate/core";
 import { EmbeddedServer } from "@quorate/testing";
 import { describe, expect, test } from "vitest";
-import { startEnsemble } from "../support/ensembles.ts";
-import { homeOfRelease } from "../support/releases.ts";
-import { addressOf } from "../support/wire.ts";
+import { addressOf } from "../support/network/wire.ts";
+import { startEnsemble } from "../support/servers/ensembles.ts";
+import { homeOfRelease } from "../support/servers/releases.ts";
 import { watchPermissions } from "./suite/watch-permissions.ts";
 import { perform } from "./support/perform.ts";
 import { superUser, tickTimeMs } from "./support/settings.ts";

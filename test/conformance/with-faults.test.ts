@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { startEnsemble } from "../support/ensembles.ts";
+import { startEnsemble } from "../support/servers/ensembles.ts";
 import { recordedRelease } from "./support/real-cluster.ts";
 import { containerCheckMs, tickTimeMs } from "./support/settings.ts";
 import { TranscriptFile } from "./support/transcript-file.ts";

@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { readFile, writeFile } from "node:fs/promises";
 import { type Agent, type IncomingMessage, request } from "node:http";
-import { RunningProcess } from "../support/running-process.ts";
+import { RunningProcess } from "../support/process/running-process.ts";
 import { CompiledBlocks } from "./compile.ts";
 import { type CodeBlock, codeBlock } from "./documents.ts";
 import { expressSample } from "./express-sample.ts";

@@ -3,7 +3,7 @@ import { Mutex, Semaphore } from "@quorate/lock";
 import { Schedule } from "@quorate/schedule";
 import { EmbeddedServer } from "@quorate/testing";
 import { afterEach, describe, expect, test, vi } from "vitest";
-import { addStalledWaiter, lockNewKeys } from "../support/lock-shortcuts.ts";
+import { addStalledWaiter, lockNewKeys } from "../support/recipes/lock-shortcuts.ts";
 
 const hourMs = 3_600_000;
 

@@ -19,7 +19,7 @@ import {
 } from "@quorate/sync";
 import { EmbeddedServer, FaultProxy, LocalCluster, TestZooKeeper, ZooKeeperEnsemble } from "@quorate/testing";
 import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
-import { captureWarnings } from "../support/process-warnings.ts";
+import { captureWarnings } from "../support/process/process-warnings.ts";
 
 let server: EmbeddedServer;
 let client: Client;

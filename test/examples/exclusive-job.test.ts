@@ -1,6 +1,6 @@
 import { connect } from "@quorate/core";
 import { expect, inject, test, vi } from "vitest";
-import { childrenAt } from "../support/lock-queue.ts";
+import { childrenAt } from "../support/recipes/lock-queue.ts";
 
 test("examples/exclusive-job writes a report under the lock, and releases the lock", async () => {
   const { connectString } = inject("zookeeper");

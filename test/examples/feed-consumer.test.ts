@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { consume } from "../../examples/feed-consumer/src/consumer.ts";
 import { orders } from "../../examples/feed-consumer/src/feed.ts";
 import { main } from "../../examples/feed-consumer/src/main.ts";
-import { childrenAt } from "../support/lock-queue.ts";
+import { childrenAt } from "../support/recipes/lock-queue.ts";
 import { ownChroot, printed } from "./support.ts";
 
 test("the leader election example handles each event once and in order when its leader shuts down", async () => {

@@ -9,10 +9,10 @@ import { request } from "undici";
 import { expect, onTestFinished, test } from "vitest";
 import { codeBlock } from "../docs/documents.ts";
 import { withConstantRuns } from "../docs/service-samples.ts";
-import { bundled } from "../support/bundled.ts";
 import { eventually } from "../support/eventually.ts";
-import { skipWithout } from "../support/platform.ts";
-import { RunningProcess } from "../support/running-process.ts";
+import { bundled } from "../support/process/bundled.ts";
+import { skipWithout } from "../support/process/platform.ts";
+import { RunningProcess } from "../support/process/running-process.ts";
 import { ownChroot } from "./support.ts";
 
 /** Throws an uncaught exception while the process holds the lock for an order with its own pid. */

@@ -2,7 +2,7 @@ import { connect } from "@quorate/core";
 import { expect, test } from "vitest";
 import { partitionsOf, work } from "../../examples/worker-pool/src/worker.ts";
 import { eventually } from "../support/eventually.ts";
-import { childrenAt } from "../support/lock-queue.ts";
+import { childrenAt } from "../support/recipes/lock-queue.ts";
 import { ownChroot } from "./support.ts";
 
 test("the worker-pool example assigns every partition to one live worker", async () => {

@@ -4,8 +4,8 @@ import { ConfigTree, ConfigWatcher } from "@quorate/config";
 import { type Client, connect } from "@quorate/core";
 import type { ZooKeeperEnsemble } from "@quorate/testing";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { faultFree, startEnsemble } from "../support/ensembles.ts";
 import { eventually } from "../support/eventually.ts";
+import { faultFree, startEnsemble } from "../support/servers/ensembles.ts";
 
 const updates = 10_000;
 const sessions = 200;

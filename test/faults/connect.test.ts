@@ -1,8 +1,8 @@
 import { type ConnectError, connect } from "@quorate/core";
 import type { ZooKeeperEnsemble } from "@quorate/testing";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { faultFree, startEnsemble } from "../support/ensembles.ts";
 import { eventually } from "../support/eventually.ts";
+import { faultFree, startEnsemble } from "../support/servers/ensembles.ts";
 import { BadServers, type Fault } from "./support/bad-servers.ts";
 import { InjectingProxy } from "./support/injecting-proxy.ts";
 import { settledResult, statesOf } from "./support/recorders.ts";

@@ -1,8 +1,8 @@
 import { connect } from "@quorate/core";
 import { AtomicCounter } from "@quorate/sync";
 import { expect, test } from "vitest";
-import { startEnsemble } from "../support/ensembles.ts";
 import { eventually } from "../support/eventually.ts";
+import { startEnsemble } from "../support/servers/ensembles.ts";
 import { idOf } from "./support/server-view.ts";
 
 // test/simulation/found/read-at-a-deposed-leader.test.ts has the other recipes.

@@ -2,9 +2,9 @@ import { randomUUID } from "node:crypto";
 import { getContainerRuntimeClient } from "testcontainers";
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { memberLabel } from "../../packages/testing/src/ensemble/docker/backend.ts";
-import { provider, startEnsemble } from "../support/ensembles.ts";
 import { eventually } from "../support/eventually.ts";
-import { dockerLeftovers } from "../support/leftovers.ts";
+import { provider, startEnsemble } from "../support/servers/ensembles.ts";
+import { dockerLeftovers } from "../support/servers/leftovers.ts";
 
 const labels = { "org.quorate.test": randomUUID() };
 const label = `org.quorate.test=${labels["org.quorate.test"]}`;

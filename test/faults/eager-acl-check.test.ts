@@ -1,7 +1,7 @@
 import { connect, type Driver, Permission, wireDriver } from "@quorate/core";
 import type { ZooKeeperEnsemble } from "@quorate/testing";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { startEnsemble } from "../support/ensembles.ts";
+import { startEnsemble } from "../support/servers/ensembles.ts";
 import { idOf } from "./support/server-view.ts";
 
 let ensemble: ZooKeeperEnsemble;

@@ -5,11 +5,11 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { LocalCluster } from "@quorate/testing";
 import { expect, test } from "vitest";
-import { startEnsemble } from "../support/ensembles.ts";
-import { childServers } from "../support/leftovers.ts";
-import { type Listening, listening, listeningOf } from "../support/listening.ts";
-import { skipWithout } from "../support/platform.ts";
-import { providersHere } from "../support/providers.ts";
+import { type Listening, listening, listeningOf } from "../support/network/listening.ts";
+import { skipWithout } from "../support/process/platform.ts";
+import { startEnsemble } from "../support/servers/ensembles.ts";
+import { childServers } from "../support/servers/leftovers.ts";
+import { providersHere } from "../support/servers/providers.ts";
 
 const providers = await providersHere();
 

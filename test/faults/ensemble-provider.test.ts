@@ -2,9 +2,9 @@ import { createServer, type Server } from "node:net";
 import { ZooKeeperEnsemble } from "@quorate/testing";
 import { getContainerRuntimeClient } from "testcontainers";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi } from "vitest";
-import { provider } from "../support/ensembles.ts";
-import { providersHere } from "../support/providers.ts";
-import { type RefusingPort, refusingPort } from "../support/refusing-port.ts";
+import { type RefusingPort, refusingPort } from "../support/network/refusing-port.ts";
+import { provider } from "../support/servers/ensembles.ts";
+import { providersHere } from "../support/servers/providers.ts";
 
 const isJavaHere = (await providersHere()).includes("process");
 const warnings: string[] = [];

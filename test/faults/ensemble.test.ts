@@ -5,11 +5,11 @@ import { connect } from "@quorate/core";
 import type { MemberMode, ZooKeeperEnsemble } from "@quorate/testing";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { queryServer } from "../../packages/testing/src/ensemble/ensemble-member.ts";
-import { startEnsemble } from "../support/ensembles.ts";
 import { eventually } from "../support/eventually.ts";
-import { childServers, dockerLeftovers } from "../support/leftovers.ts";
-import { skipWithout } from "../support/platform.ts";
-import { providersHere } from "../support/providers.ts";
+import { skipWithout } from "../support/process/platform.ts";
+import { startEnsemble } from "../support/servers/ensembles.ts";
+import { childServers, dockerLeftovers } from "../support/servers/leftovers.ts";
+import { providersHere } from "../support/servers/providers.ts";
 
 const providers = await providersHere();
 

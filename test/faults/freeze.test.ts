@@ -1,11 +1,11 @@
 import { connect, type Lease } from "@quorate/core";
 import { Mutex } from "@quorate/lock";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { observing } from "../support/client/observing.ts";
 import { eventually } from "../support/eventually.ts";
-import { contendersAt, waitForContenders } from "../support/lock-queue.ts";
-import { observing } from "../support/observing.ts";
-import { skipWithout } from "../support/platform.ts";
-import { type Servers, startServers } from "../support/servers.ts";
+import { skipWithout } from "../support/process/platform.ts";
+import { contendersAt, waitForContenders } from "../support/recipes/lock-queue.ts";
+import { type Servers, startServers } from "../support/servers/servers.ts";
 import { isLive } from "./support/server-view.ts";
 import { Worker } from "./support/worker.ts";
 import type { Report } from "./workers/frozen-holder.ts";

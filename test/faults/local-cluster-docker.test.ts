@@ -4,8 +4,8 @@ import { join } from "node:path";
 import { LocalCluster } from "@quorate/testing";
 import { getContainerRuntimeClient } from "testcontainers";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { provider } from "../support/ensembles.ts";
-import { refusingPort } from "../support/refusing-port.ts";
+import { refusingPort } from "../support/network/refusing-port.ts";
+import { provider } from "../support/servers/ensembles.ts";
 
 const image = process.env["ZK_IMAGE"] ?? "zookeeper:3.9";
 

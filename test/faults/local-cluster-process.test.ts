@@ -6,7 +6,7 @@ import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { isFree } from "../../packages/testing/src/ensemble/free-ports.ts";
 import { javaRuntime } from "../../packages/testing/src/ensemble/process/java-runtime.ts";
 import { eventually } from "../support/eventually.ts";
-import { providersHere } from "../support/providers.ts";
+import { providersHere } from "../support/servers/providers.ts";
 
 describe.runIf((await providersHere()).includes("process"))("a local cluster of processes", () => {
   const options = { nodes: 1, provider: "process", firstPort: 31_600 } as const;

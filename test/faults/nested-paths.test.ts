@@ -3,7 +3,7 @@ import { Mutex } from "@quorate/lock";
 import { IdGenerator } from "@quorate/sync";
 import { expect, onTestFinished, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
-import { startServers } from "../support/servers.ts";
+import { startServers } from "../support/servers/servers.ts";
 
 test("three servers delete a value above a lock after its warning, and keep a sibling's value", async () => {
   const servers = await startServers({ containerCheckMs: 100 });

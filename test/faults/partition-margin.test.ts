@@ -4,9 +4,9 @@ import { type Client, type ConnectOptions, connect } from "@quorate/core";
 import { Mutex } from "@quorate/lock";
 import type { ZooKeeperEnsemble } from "@quorate/testing";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import { startEnsemble } from "../support/ensembles.ts";
 import { eventually } from "../support/eventually.ts";
-import { queued } from "../support/lock-queue.ts";
+import { queued } from "../support/recipes/lock-queue.ts";
+import { startEnsemble } from "../support/servers/ensembles.ts";
 import { idOf } from "./support/server-view.ts";
 
 /** The settings that docs/operating/production.md recommends. The holders of one row share each partition. */

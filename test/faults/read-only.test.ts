@@ -2,10 +2,10 @@ import { type Client, ConnectError, connect, NotReadOnlyError, type Session } fr
 import type { ZooKeeperEnsemble } from "@quorate/testing";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { bytes } from "../support/bytes.ts";
-import { startEnsemble } from "../support/ensembles.ts";
 import { eventually } from "../support/eventually.ts";
 import { failureOf } from "../support/failures.ts";
-import { ownPath } from "../support/own-path.ts";
+import { startEnsemble } from "../support/servers/ensembles.ts";
+import { ownPath } from "../support/servers/own-path.ts";
 import { eventsOf } from "./support/recorders.ts";
 
 let ensemble: ZooKeeperEnsemble;

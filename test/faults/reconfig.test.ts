@@ -1,10 +1,10 @@
 import { type Client, connect, digestAcl, NoAuthError, ServerError } from "@quorate/core";
 import type { MemberMode, ZooKeeperEnsemble } from "@quorate/testing";
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
-import { provider, startEnsemble } from "../support/ensembles.ts";
 import { eventually } from "../support/eventually.ts";
 import { failureOf } from "../support/failures.ts";
-import { ownPath } from "../support/own-path.ts";
+import { provider, startEnsemble } from "../support/servers/ensembles.ts";
+import { ownPath } from "../support/servers/own-path.ts";
 
 /** The tests move members to port 2181 on all addresses, which only a container keeps off the machine's network. */
 const inContainers = provider === "docker";

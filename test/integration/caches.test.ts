@@ -1,12 +1,12 @@
 import { type CacheChange, type CachedNode, type Client, connect, Permission, TreeCache } from "@quorate/core";
 import { afterEach, beforeEach, describe, expect, inject, test } from "vitest";
-import { Replica, statesOf, treeOf } from "../support/cached-tree.ts";
+import { Replica, statesOf, treeOf } from "../support/client/cached-tree.ts";
+import { observing } from "../support/client/observing.ts";
 import { eventually } from "../support/eventually.ts";
-import { observing } from "../support/observing.ts";
-import { oldServerDriver } from "../support/old-server.ts";
-import { ownPath } from "../support/own-path.ts";
-import type { Proxy } from "../support/proxies.ts";
-import { proxyTo } from "../support/wire.ts";
+import type { Proxy } from "../support/network/proxies.ts";
+import { proxyTo } from "../support/network/wire.ts";
+import { oldServerDriver } from "../support/servers/old-server.ts";
+import { ownPath } from "../support/servers/own-path.ts";
 
 const { members } = inject("zookeeper");
 

@@ -3,9 +3,9 @@ import { type Client, connect, NoNodeError } from "@quorate/core";
 import { Mutex } from "@quorate/lock";
 import { afterAll, beforeAll, beforeEach, describe, expect, inject, test } from "vitest";
 import { bytes } from "../support/bytes.ts";
+import { observing } from "../support/client/observing.ts";
 import { failureOf } from "../support/failures.ts";
-import { observing } from "../support/observing.ts";
-import { ownPath } from "../support/own-path.ts";
+import { ownPath } from "../support/servers/own-path.ts";
 
 const { connectString } = inject("zookeeper");
 

@@ -1,9 +1,9 @@
 import { connect } from "@quorate/core";
 import { ZooKeeperEnsemble } from "@quorate/testing";
 import { afterAll, afterEach, beforeAll, describe, expect, inject, test } from "vitest";
-import { type Certificates, makeCertificates } from "../support/certificates.ts";
-import { startEnsemble } from "../support/ensembles.ts";
-import { providersHere } from "../support/providers.ts";
+import { type Certificates, makeCertificates } from "../support/security/certificates.ts";
+import { startEnsemble } from "../support/servers/ensembles.ts";
+import { providersHere } from "../support/servers/providers.ts";
 
 test("the shared ensemble has three serving members, each with a proxy", async () => {
   const { connectString, members } = inject("zookeeper");

@@ -3,8 +3,8 @@ import { Mutex } from "@quorate/lock";
 import { afterAll, beforeAll, describe, expect, inject, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
 import { failureOf, loggedText } from "../support/failures.ts";
-import type { Proxy } from "../support/proxies.ts";
-import { proxyTo, traffic } from "../support/wire.ts";
+import type { Proxy } from "../support/network/proxies.ts";
+import { proxyTo, traffic } from "../support/network/wire.ts";
 
 const { members } = inject("zookeeper");
 

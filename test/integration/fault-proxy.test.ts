@@ -2,7 +2,7 @@ import { connect } from "@quorate/core";
 import { FaultProxy } from "@quorate/testing";
 import { afterEach, beforeEach, expect, inject, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
-import { ownPath } from "../support/own-path.ts";
+import { ownPath } from "../support/servers/own-path.ts";
 
 /** A private proxy in front of the shared ensemble, so that its faults do not affect other tests. */
 let proxy: FaultProxy;

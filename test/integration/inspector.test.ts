@@ -7,9 +7,9 @@ import { afterEach, beforeEach, expect, inject, test } from "vitest";
 import { Inspection } from "../../packages/inspector/src/inspection/inspection.ts";
 import { Reader } from "../../packages/inspector/test/inspection/support/reader.ts";
 import { eventually } from "../support/eventually.ts";
-import { ownPath } from "../support/own-path.ts";
-import type { Proxy } from "../support/proxies.ts";
-import { proxyTo } from "../support/wire.ts";
+import type { Proxy } from "../support/network/proxies.ts";
+import { proxyTo } from "../support/network/wire.ts";
+import { ownPath } from "../support/servers/own-path.ts";
 
 const { connectString, members } = inject("zookeeper");
 

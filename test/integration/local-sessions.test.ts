@@ -4,8 +4,8 @@ import { EphemeralNode } from "@quorate/liveness";
 import { Mutex } from "@quorate/lock";
 import type { ZooKeeperEnsemble } from "@quorate/testing";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { faultFree, startEnsemble } from "../support/ensembles.ts";
 import { failureOf } from "../support/failures.ts";
+import { faultFree, startEnsemble } from "../support/servers/ensembles.ts";
 
 /** Servers that open local sessions and do not upgrade them, so that their clients cannot create ephemeral znodes. */
 let ensemble: ZooKeeperEnsemble;

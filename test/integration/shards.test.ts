@@ -9,9 +9,9 @@ import {
   watchOwnership,
 } from "@quorate/shards";
 import { afterEach, beforeEach, expect, inject, test } from "vitest";
+import { watchersBelow } from "../support/client/watched-paths.ts";
 import { eventually } from "../support/eventually.ts";
 import { failureOf } from "../support/failures.ts";
-import { watchersBelow } from "../support/watched-paths.ts";
 
 const { members } = inject("zookeeper");
 let observer: Client;

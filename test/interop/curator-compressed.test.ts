@@ -2,7 +2,7 @@ import { ConfigTree, ConfigWatcher } from "@quorate/config";
 import { SharedValue } from "@quorate/sync";
 import { expect, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
-import { ownPath } from "../support/own-path.ts";
+import { ownPath } from "../support/servers/own-path.ts";
 import { startCurator } from "./support/java.ts";
 import { usePair } from "./support/pair.ts";
 import { describePeer } from "./support/servers.ts";

@@ -4,7 +4,7 @@ import { Group, type GroupEvent } from "@quorate/liveness";
 import { Mutex, ReadWriteLock } from "@quorate/lock";
 import { expect, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
-import { contendersAt } from "../support/lock-queue.ts";
+import { contendersAt } from "../support/recipes/lock-queue.ts";
 import { startCurator } from "./support/java.ts";
 import { usePair } from "./support/pair.ts";
 import { handOvers, Register } from "./support/register.ts";

@@ -13,7 +13,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, inject, test } from 
 import { Inspection } from "../../packages/inspector/src/inspection/inspection.ts";
 import { PortReservation } from "../../packages/testing/src/ensemble/free-ports.ts";
 import { eventually } from "../support/eventually.ts";
-import { ownPath } from "../support/own-path.ts";
+import { ownPath } from "../support/servers/own-path.ts";
 import type { Actor, Actors } from "./support/actors.ts";
 import { startJavaPeer } from "./support/java.ts";
 import { missing } from "./support/peers.ts";

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { Inspection } from "../../packages/inspector/src/inspection/inspection.ts";
 import { Reader } from "../../packages/inspector/test/inspection/support/reader.ts";
 import { eventually } from "../support/eventually.ts";
-import { ownPath } from "../support/own-path.ts";
+import { ownPath } from "../support/servers/own-path.ts";
 import { startCurator } from "./support/java.ts";
 import { startKazoo } from "./support/kazoo.ts";
 import { usePair } from "./support/pair.ts";

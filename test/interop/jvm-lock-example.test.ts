@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { main } from "../../examples/jvm-lock/src/main.ts";
 import { ownChroot, printed } from "../examples/support.ts";
-import { contendersAt } from "../support/lock-queue.ts";
+import { contendersAt } from "../support/recipes/lock-queue.ts";
 import { missing } from "./support/peers.ts";
 
 test.skipIf(missing("the distribution's Curator") !== undefined)(

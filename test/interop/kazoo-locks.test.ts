@@ -2,7 +2,7 @@ import { type Client, connect } from "@quorate/core";
 import { Mutex } from "@quorate/lock";
 import { expect, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
-import { ownPath } from "../support/own-path.ts";
+import { ownPath } from "../support/servers/own-path.ts";
 import { startKazoo } from "./support/kazoo.ts";
 import { usePair } from "./support/pair.ts";
 import { handOvers, Register } from "./support/register.ts";

@@ -1,7 +1,7 @@
 import { Permission } from "@quorate/core";
 import { expect, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
-import { ownPath } from "../support/own-path.ts";
+import { ownPath } from "../support/servers/own-path.ts";
 import { startKazoo } from "./support/kazoo.ts";
 import { usePair } from "./support/pair.ts";
 import { describePeer } from "./support/servers.ts";

@@ -3,7 +3,7 @@ import { EmbeddedServer } from "@quorate/testing";
 import { describe, expect, inject, it } from "vitest";
 import { startHosts } from "../bench/recipes/hosts.ts";
 import { type Scenario, scenarios } from "../bench/recipes/scenarios.ts";
-import { ownPath } from "../support/own-path.ts";
+import { ownPath } from "../support/servers/own-path.ts";
 
 const few: Readonly<Record<Scenario["command"], readonly number[]>> = {
   cycles: [2, 2, 4, 8],

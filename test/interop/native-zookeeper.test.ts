@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { Permission } from "@quorate/core";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
-import { ownPath } from "../support/own-path.ts";
+import { ownPath } from "../support/servers/own-path.ts";
 import { requireNpmPeer } from "./support/peers.ts";
 import { describePeer } from "./support/servers.ts";
 

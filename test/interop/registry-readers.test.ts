@@ -1,6 +1,6 @@
 import { ServiceRegistry } from "@quorate/registry";
 import { expect, test } from "vitest";
-import { ownPath } from "../support/own-path.ts";
+import { ownPath } from "../support/servers/own-path.ts";
 import { startCurator } from "./support/java.ts";
 import { usePair } from "./support/pair.ts";
 import { describePeer } from "./support/servers.ts";

@@ -1,7 +1,7 @@
 import { type Service, type ServiceChange, type ServiceInstance, ServiceRegistry } from "@quorate/registry";
 import { expect, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
-import { ownPath } from "../support/own-path.ts";
+import { ownPath } from "../support/servers/own-path.ts";
 import { startCurator } from "./support/java.ts";
 import { usePair } from "./support/pair.ts";
 import { describePeer } from "./support/servers.ts";

@@ -11,7 +11,7 @@ import type { Change } from "../../packages/inspector/src/view.ts";
 import { called } from "../command/support/quorate.ts";
 import { Seeded } from "../faults/support/seeded.ts";
 import { eventually } from "../support/eventually.ts";
-import { ownPath } from "../support/own-path.ts";
+import { ownPath } from "../support/servers/own-path.ts";
 import type { Actor, Actors } from "./support/actors.ts";
 import { startJavaPeer } from "./support/java.ts";
 import { missing } from "./support/peers.ts";

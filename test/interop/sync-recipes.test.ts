@@ -1,8 +1,8 @@
 import { AtomicCounter, Barrier, type CounterLayout, DoubleBarrier, SharedValue } from "@quorate/sync";
 import { expect, test } from "vitest";
-import { collectValues } from "../support/collect-values.ts";
 import { eventually } from "../support/eventually.ts";
-import { ownPath } from "../support/own-path.ts";
+import { collectValues } from "../support/recipes/collect-values.ts";
+import { ownPath } from "../support/servers/own-path.ts";
 import { startCurator } from "./support/java.ts";
 import { startKazoo } from "./support/kazoo.ts";
 import { usePair } from "./support/pair.ts";

@@ -1,7 +1,7 @@
 import { digestAcl } from "@quorate/core";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
-import { ownPath } from "../support/own-path.ts";
+import { ownPath } from "../support/servers/own-path.ts";
 import { CommandLine } from "./support/command-line.ts";
 import { describePeer } from "./support/servers.ts";
 

@@ -6,10 +6,10 @@ import { native } from "@quorate/native";
 import { CountDownLatch, DoubleBarrier, Queue } from "@quorate/sync";
 import { EmbeddedServer, FaultProxy } from "@quorate/testing";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { observing } from "../support/client/observing.ts";
 import { eventually } from "../support/eventually.ts";
 import { failureOf } from "../support/failures.ts";
-import { observing } from "../support/observing.ts";
-import { addressOf } from "../support/wire.ts";
+import { addressOf } from "../support/network/wire.ts";
 
 let server: EmbeddedServer;
 let client: Client;

@@ -1,9 +1,9 @@
 import { connect } from "@quorate/core";
 import { EmbeddedServer } from "@quorate/testing";
 import { expect, test } from "vitest";
-import { bundled } from "../support/bundled.ts";
 import { eventually } from "../support/eventually.ts";
-import { RunningProcess } from "../support/running-process.ts";
+import { bundled } from "../support/process/bundled.ts";
+import { RunningProcess } from "../support/process/running-process.ts";
 
 test("closeOnExit deletes the ephemeral znodes of the native driver's session", async () => {
   await using server = await EmbeddedServer.start({ maxSessionTimeoutMs: 600_000 });

@@ -1,7 +1,7 @@
 import { EmbeddedServer } from "@quorate/testing";
 import { expect, test } from "vitest";
-import { bundled } from "../support/bundled.ts";
-import { RunningProcess } from "../support/running-process.ts";
+import { bundled } from "../support/process/bundled.ts";
+import { RunningProcess } from "../support/process/running-process.ts";
 
 test.for([
   "the default driver",

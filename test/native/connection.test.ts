@@ -7,9 +7,9 @@ import { native } from "@quorate/native";
 import { ErrorCode, OpCode } from "@quorate/protocol";
 import { EmbeddedServer } from "@quorate/testing";
 import { expect, test } from "vitest";
-import { bundled } from "../support/bundled.ts";
 import { eventually } from "../support/eventually.ts";
 import { failureOf } from "../support/failures.ts";
+import { bundled } from "../support/process/bundled.ts";
 import { ScriptedTcpServer } from "./support/scripted-tcp-server.ts";
 import { withOverrides } from "./support/with-overrides.ts";
 

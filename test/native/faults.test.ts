@@ -1,8 +1,8 @@
 import { connect } from "@quorate/core";
 import { EmbeddedServer, FaultProxy } from "@quorate/testing";
 import { describe, expect, test } from "vitest";
-import { refusingPort } from "../support/refusing-port.ts";
-import { addressOf } from "../support/wire.ts";
+import { refusingPort } from "../support/network/refusing-port.ts";
+import { addressOf } from "../support/network/wire.ts";
 import { provoke } from "./support/run-worker.ts";
 import { type ReceivedRequest, ScriptedTcpServer, type ScriptOptions } from "./support/scripted-tcp-server.ts";
 

@@ -6,8 +6,8 @@ import { ConnectRequest, Writer } from "@quorate/protocol";
 import { EmbeddedServer, FaultProxy } from "@quorate/testing";
 import { expect, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
-import { holdEventLoop } from "../support/hold-event-loop.ts";
-import { addressOf } from "../support/wire.ts";
+import { addressOf } from "../support/network/wire.ts";
+import { holdEventLoop } from "../support/process/hold-event-loop.ts";
 import { ScriptedTcpServer } from "./support/scripted-tcp-server.ts";
 import { withOverrides } from "./support/with-overrides.ts";
 

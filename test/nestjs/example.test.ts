@@ -2,8 +2,8 @@ import { connect } from "node:net";
 import { text } from "node:stream/consumers";
 import { EmbeddedServer } from "@quorate/testing";
 import { expect, onTestFinished, test } from "vitest";
-import { RunningProcess } from "../support/running-process.ts";
-import { toolOptions } from "../support/tool-options.ts";
+import { RunningProcess } from "../support/process/running-process.ts";
+import { toolOptions } from "../support/process/tool-options.ts";
 
 test("the CommonJS application in examples/nestjs-app compiles and passes its Jest tests", async () => {
   await using run = new RunningProcess("npm", ["test", "--", "--runInBand"], {

@@ -3,7 +3,7 @@ import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promis
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { toolOptions } from "../support/tool-options.ts";
+import { toolOptions } from "../support/process/tool-options.ts";
 
 const run = promisify(execFile);
 

@@ -1,6 +1,6 @@
 import { cp } from "node:fs/promises";
 import { expect, inject, test } from "vitest";
-import { provider } from "../support/ensembles.ts";
+import { provider } from "../support/servers/ensembles.ts";
 import { Consumer } from "./consumer.ts";
 
 /** The optional peers that the specs use. */

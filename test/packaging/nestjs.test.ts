@@ -2,7 +2,7 @@ import { readFile } from "node:fs/promises";
 import { EmbeddedServer } from "@quorate/testing";
 import { afterAll, beforeAll, describe, expect, inject, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
-import { RunningProcess } from "../support/running-process.ts";
+import { RunningProcess } from "../support/process/running-process.ts";
 import { Consumer } from "./consumer.ts";
 
 describe.for(["10.4.22", "11.2.8", "12.6.3"])("NestJS %s", (version) => {

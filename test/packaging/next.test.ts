@@ -9,8 +9,8 @@ import { afterAll, beforeAll, expect, inject, test } from "vitest";
 import { CompiledBlocks } from "../docs/compile.ts";
 import { codeBlock } from "../docs/documents.ts";
 import { eventually } from "../support/eventually.ts";
-import { refusingPort } from "../support/refusing-port.ts";
-import { RunningProcess } from "../support/running-process.ts";
+import { refusingPort } from "../support/network/refusing-port.ts";
+import { RunningProcess } from "../support/process/running-process.ts";
 import { Consumer } from "./consumer.ts";
 
 const next = "node_modules/next/dist/bin/next";

@@ -4,7 +4,7 @@ import { EmbeddedServer } from "@quorate/testing";
 import { expect, inject, test } from "vitest";
 import { pnpmSteps } from "../../scripts/release/install-steps.mjs";
 import { codeBlock } from "../docs/documents.ts";
-import { refusingPort } from "../support/refusing-port.ts";
+import { refusingPort } from "../support/network/refusing-port.ts";
 import { Consumer, runIn } from "./consumer.ts";
 
 test("pnpm installs the tarballs as pack:all says, and the packages and the command work", async () => {

@@ -2,7 +2,7 @@ import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { EmbeddedServer } from "@quorate/testing";
 import { afterAll, beforeAll, describe, expect, inject, test } from "vitest";
-import { refusingPort } from "../support/refusing-port.ts";
+import { refusingPort } from "../support/network/refusing-port.ts";
 import { Consumer, runIn } from "./consumer.ts";
 import { Checkout, currentVersion, type Manifest } from "./release/checkout.ts";
 import { type Packument, Registry } from "./release/registry.ts";

@@ -8,7 +8,7 @@ import { afterAll, beforeAll, beforeEach, expect, inject, onTestFinished, test }
 import { codeBlock } from "../docs/documents.ts";
 import { type PostgresServer, startPostgres } from "../docs/running/postgresql-server.ts";
 import { eventually } from "../support/eventually.ts";
-import { RunningProcess } from "../support/running-process.ts";
+import { RunningProcess } from "../support/process/running-process.ts";
 import { Consumer } from "./consumer.ts";
 
 /** A deferred trigger runs during COMMIT. This one blocks the commit while `commits.paused` is true. */

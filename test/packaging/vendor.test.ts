@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { expect, inject, onTestFinished, test } from "vitest";
 import { yarnSteps } from "../../scripts/release/install-steps.mjs";
-import { refusingPort } from "../support/refusing-port.ts";
+import { refusingPort } from "../support/network/refusing-port.ts";
 import { runIn } from "./consumer.ts";
 import { commandsOf, hasZsh, paste } from "./paste.ts";
 

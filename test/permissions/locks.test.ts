@@ -3,7 +3,7 @@ import { LeaderLatch } from "@quorate/leader";
 import { MultiLock, Mutex, ReadWriteLock, Semaphore, StripedLock } from "@quorate/lock";
 import { beforeEach, describe, expect, test, vi } from "vitest";
 import { eventually } from "../support/eventually.ts";
-import { captureWarnings } from "../support/process-warnings.ts";
+import { captureWarnings } from "../support/process/process-warnings.ts";
 import { identities } from "./support/identities.ts";
 
 const scene = identities();

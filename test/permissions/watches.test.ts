@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
+import { follow } from "../support/client/watching.ts";
 import { eventually } from "../support/eventually.ts";
-import { follow } from "../support/watching.ts";
 import { identities } from "./support/identities.ts";
 
 const scene = identities();

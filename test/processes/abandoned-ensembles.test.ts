@@ -7,8 +7,8 @@ import type { EnsembleProvider } from "@quorate/testing";
 import { build } from "rolldown";
 import { expect, onTestFinished, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
-import { dockerLeftovers, processesWith } from "../support/leftovers.ts";
-import { providersHere } from "../support/providers.ts";
+import { dockerLeftovers, processesWith } from "../support/servers/leftovers.ts";
+import { providersHere } from "../support/servers/providers.ts";
 
 const providers = await providersHere();
 

@@ -3,10 +3,10 @@ import { Mutex } from "@quorate/lock";
 import { Queue } from "@quorate/sync";
 import { EmbeddedServer, FaultProxy, type ZooKeeperEnsemble } from "@quorate/testing";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { type Certificates, makeCertificates } from "../support/certificates.ts";
-import { faultFree, startEnsemble } from "../support/ensembles.ts";
-import { exitAndTakeOver, longSessions, startHolder } from "../support/exiting-holder.ts";
-import { ownPath } from "../support/own-path.ts";
+import { exitAndTakeOver, longSessions, startHolder } from "../support/process/exiting-holder.ts";
+import { type Certificates, makeCertificates } from "../support/security/certificates.ts";
+import { faultFree, startEnsemble } from "../support/servers/ensembles.ts";
+import { ownPath } from "../support/servers/own-path.ts";
 
 const states = ["requests in flight", "full send buffer"] as const;
 const sasl = { scheme: "sasl", username: "ann", password: "top-secret" } as const;

@@ -2,7 +2,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { startEnsemble } from "../support/ensembles.ts";
+import { startEnsemble } from "../support/servers/ensembles.ts";
 
 test.for(["", "xx_XX.UTF-8"])("a process ensemble starts in a non-ASCII directory with LANG=%j", async (lang) => {
   const directory = await mkdtemp(join(tmpdir(), "quorate-café-"));

@@ -6,9 +6,9 @@ import { connect } from "@quorate/core";
 import { expect, onTestFinished, test } from "vitest";
 import { CompiledBlocks } from "../docs/compile.ts";
 import { codeBlock } from "../docs/documents.ts";
-import { startEnsemble } from "../support/ensembles.ts";
 import { eventually } from "../support/eventually.ts";
-import { RunningProcess } from "../support/running-process.ts";
+import { RunningProcess } from "../support/process/running-process.ts";
+import { startEnsemble } from "../support/servers/ensembles.ts";
 
 /** An endless feed with one event in each response. */
 async function startFeed() {

@@ -9,11 +9,11 @@ import { EmbeddedServer, type ZooKeeperEnsemble } from "@quorate/testing";
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from "vitest";
 import { call } from "../../packages/quorate/test/support/call.ts";
 import { hasKerberos } from "../../scripts/environment/kerberos.mjs";
-import { startEnsemble } from "../support/ensembles.ts";
 import { eventually } from "../support/eventually.ts";
 import { failureOf } from "../support/failures.ts";
-import { type Environment, KerberosRealm } from "../support/kerberos-realm.ts";
-import { refusingPort } from "../support/refusing-port.ts";
+import { refusingPort } from "../support/network/refusing-port.ts";
+import { type Environment, KerberosRealm } from "../support/security/kerberos-realm.ts";
+import { startEnsemble } from "../support/servers/ensembles.ts";
 
 /** Accepts connections and never responds. */
 async function silentKdc(): Promise<Disposable & { readonly port: number; readonly sockets: readonly Socket[] }> {

@@ -8,9 +8,9 @@ import { text } from "node:stream/consumers";
 import { connect } from "@quorate/core";
 import type { ZooKeeperEnsemble } from "@quorate/testing";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { bundled } from "../support/bundled.ts";
-import { startEnsemble } from "../support/ensembles.ts";
 import { eventually } from "../support/eventually.ts";
+import { bundled } from "../support/process/bundled.ts";
+import { startEnsemble } from "../support/servers/ensembles.ts";
 import type { Hold, WorkerReport } from "./lock-worker.ts";
 
 const workers = 6;

@@ -7,10 +7,10 @@ import { type Client, connect } from "@quorate/core";
 import { Queue } from "@quorate/sync";
 import type { ZooKeeperEnsemble } from "@quorate/testing";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { bundled } from "../support/bundled.ts";
-import { faultFree, startEnsemble } from "../support/ensembles.ts";
 import { eventually } from "../support/eventually.ts";
-import { RunningProcess } from "../support/running-process.ts";
+import { bundled } from "../support/process/bundled.ts";
+import { RunningProcess } from "../support/process/running-process.ts";
+import { faultFree, startEnsemble } from "../support/servers/ensembles.ts";
 import type { JournalEntry } from "./queue-worker.ts";
 
 const producers = 4;

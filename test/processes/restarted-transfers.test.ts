@@ -2,10 +2,10 @@ import { Agent } from "node:http";
 import { type Client, connect } from "@quorate/core";
 import { expect, onTestFinished, test } from "vitest";
 import { listeningPortOf, requestOrder } from "../docs/service-samples.ts";
-import { bundled } from "../support/bundled.ts";
-import { faultFree, startEnsemble } from "../support/ensembles.ts";
 import { eventually } from "../support/eventually.ts";
-import { RunningProcess } from "../support/running-process.ts";
+import { bundled } from "../support/process/bundled.ts";
+import { RunningProcess } from "../support/process/running-process.ts";
+import { faultFree, startEnsemble } from "../support/servers/ensembles.ts";
 import type { Trigger } from "./transfer-worker.ts";
 
 const workerFile = await bundled(new URL("transfer-worker.ts", import.meta.url));

@@ -7,9 +7,9 @@ import type { ZooKeeperEnsemble } from "@quorate/testing";
 import { request } from "undici";
 import { afterAll, beforeAll, test } from "vitest";
 import { portOf, requestOrder, ServiceSamples, withConstantRuns } from "../docs/service-samples.ts";
-import { faultFree, startEnsemble } from "../support/ensembles.ts";
 import { eventually } from "../support/eventually.ts";
-import type { RunningProcess } from "../support/running-process.ts";
+import type { RunningProcess } from "../support/process/running-process.ts";
+import { faultFree, startEnsemble } from "../support/servers/ensembles.ts";
 
 const samples = new ServiceSamples();
 let ensemble: ZooKeeperEnsemble;

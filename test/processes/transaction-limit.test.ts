@@ -10,10 +10,10 @@ import { Queue } from "@quorate/sync";
 import type { ZooKeeperEnsemble } from "@quorate/testing";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { hasKerberos } from "../../scripts/environment/kerberos.mjs";
-import { certificateFor } from "../support/certificates.ts";
-import { faultFree, startEnsemble } from "../support/ensembles.ts";
 import { eventually } from "../support/eventually.ts";
-import { KerberosRealm } from "../support/kerberos-realm.ts";
+import { certificateFor } from "../support/security/certificates.ts";
+import { KerberosRealm } from "../support/security/kerberos-realm.ts";
+import { faultFree, startEnsemble } from "../support/servers/ensembles.ts";
 
 const maxRequestBytes = 32_768;
 const smallBuffer = { "jute.maxbuffer": maxRequestBytes };

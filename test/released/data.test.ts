@@ -290,7 +290,7 @@ describe("format 6", () => {
   });
 });
 
-// cf9c2cb4 wrote these znodes in the scenario of test/simulation/queue-postponed-jobs.test.ts.
+// cf9c2cb4 wrote these znodes in the scenario of test/simulation/queue/postponed-jobs.test.ts.
 test("Queue delivers an item that was stranded with a-1- in its name", async () => {
   await open(join(formats[6], "stranded-item"));
   expect(await client.children("/q/items")).toEqual([expect.stringContaining("-a-1-")]);

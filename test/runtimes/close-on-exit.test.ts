@@ -4,8 +4,8 @@ import { join } from "node:path";
 import { connect } from "@quorate/core";
 import { EmbeddedServer } from "@quorate/testing";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { type Certificates, makeCertificates } from "../support/certificates.ts";
-import { exitAndTakeOver, longSessions, startHolder } from "../support/exiting-holder.ts";
+import { exitAndTakeOver, longSessions, startHolder } from "../support/process/exiting-holder.ts";
+import { type Certificates, makeCertificates } from "../support/security/certificates.ts";
 import { commandOf } from "./support/runtimes.ts";
 
 test.each([

@@ -2,7 +2,7 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { RunningProcess } from "../support/running-process.ts";
+import { RunningProcess } from "../support/process/running-process.ts";
 import { folderOf, runOn } from "./support/runtimes.ts";
 
 /**

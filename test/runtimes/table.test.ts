@@ -3,8 +3,8 @@ import { join } from "node:path";
 import { EmbeddedServer } from "@quorate/testing";
 import { expect, test } from "vitest";
 import { isNativeExpected } from "../support/by-driver/expected.ts";
-import { makeCertificates } from "../support/certificates.ts";
-import { RunningProcess } from "../support/running-process.ts";
+import { RunningProcess } from "../support/process/running-process.ts";
+import { makeCertificates } from "../support/security/certificates.ts";
 import { NativeBinding } from "./support/binding.ts";
 import { folderOf, type Runtime, runOn } from "./support/runtimes.ts";
 

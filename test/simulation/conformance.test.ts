@@ -23,7 +23,7 @@ import type { Script } from "../conformance/support/steps.ts";
 import { transcribe } from "../conformance/support/transcript.ts";
 import { TranscriptFile } from "../conformance/support/transcript-file.ts";
 import { Wire, type WireCase } from "../conformance/support/wire-case.ts";
-import { addressOf } from "../support/wire.ts";
+import { addressOf } from "../support/network/wire.ts";
 
 const scripts: Readonly<Record<string, readonly Script[]>> = {
   acls,

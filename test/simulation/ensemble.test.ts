@@ -11,7 +11,7 @@ import { create } from "../conformance/support/wire-case.ts";
 import { text } from "../support/bytes.ts";
 import { eventually } from "../support/eventually.ts";
 import { failureOf } from "../support/failures.ts";
-import { ask } from "../support/wire.ts";
+import { ask } from "../support/network/wire.ts";
 
 interface Scene {
   readonly world: World;

@@ -5,7 +5,7 @@ import { EphemeralNode, Group } from "@quorate/liveness";
 import { ServiceRegistry } from "@quorate/registry";
 import { simulate, type World } from "@quorate/testing/simulation";
 import { describe, expect, test } from "vitest";
-import { TrafficMeter } from "../support/traffic-meter.ts";
+import { TrafficMeter } from "../support/network/traffic-meter.ts";
 
 const directory = "/services/orders";
 const path = `${directory}/a`;

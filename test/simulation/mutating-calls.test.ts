@@ -7,7 +7,7 @@ import { simulate } from "@quorate/testing/simulation";
 import { describe, expect, test, vi } from "vitest";
 import { Inspection } from "../../packages/inspector/src/inspection/inspection.ts";
 import type { SimulatedWorld } from "../../packages/testing/src/simulation/world.ts";
-import type { Method } from "../support/public-calls.ts";
+import type { Method } from "../support/recipes/public-calls.ts";
 import { takeAfterUrgentPut } from "./mutating-calls/queue.ts";
 import { type Row, readTree, type Scene, subjectOf } from "./mutating-calls/row.ts";
 import { calls, inspectorActions, rows } from "./mutating-calls/table.ts";

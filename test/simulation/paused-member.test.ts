@@ -4,7 +4,7 @@ import { Mutex, Semaphore } from "@quorate/lock";
 import { Queue } from "@quorate/sync";
 import { simulate, type World } from "@quorate/testing/simulation";
 import { expect, it } from "vitest";
-import { addStalledWaiter, lockNewKeys, streakKeys } from "../support/lock-shortcuts.ts";
+import { addStalledWaiter, lockNewKeys, streakKeys } from "../support/recipes/lock-shortcuts.ts";
 import { runs } from "./support/runs.ts";
 import { withholdingTransport } from "./support/withholding-transport.ts";
 

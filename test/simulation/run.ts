@@ -7,7 +7,7 @@ import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
 import { availableParallelism } from "node:os";
 import { parseArgs } from "node:util";
-import { numberOption } from "../support/number-option.ts";
+import { numberOption } from "../support/process/number-option.ts";
 import { loadScenarios } from "./search/scenarios.ts";
 import type { Result, Task } from "./search/worker.ts";
 

@@ -4,7 +4,7 @@ import { LeaderLatch } from "@quorate/leader";
 import { MultiLock, Mutex, ReadWriteLock, Semaphore } from "@quorate/lock";
 import { simulate } from "@quorate/testing/simulation";
 import { describe, expect, it } from "vitest";
-import { addStalledWaiter, lockNewKeys } from "../support/lock-shortcuts.ts";
+import { addStalledWaiter, lockNewKeys } from "../support/recipes/lock-shortcuts.ts";
 import { distantTransport } from "./support/distant-transport.ts";
 import { runs } from "./support/runs.ts";
 

@@ -1,7 +1,7 @@
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, expect, test, vi } from "vitest";
-import { type Method, publicCalls, recipePackages } from "../support/public-calls.ts";
+import { type Method, publicCalls, recipePackages } from "../support/recipes/public-calls.ts";
 import { scenarios } from "./scenarios/index.ts";
 import { runCase } from "./support/run-case.ts";
 

@@ -5,7 +5,7 @@ import { mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { beforeEach, describe, expect, test } from "vitest";
-import { skipWithout } from "../support/platform.ts";
+import { skipWithout } from "../support/process/platform.ts";
 
 let directory: string;
 let daemon: ChildProcess;

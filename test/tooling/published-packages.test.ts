@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { publishedPackages } from "../../scripts/release/commands.mjs";
-import { skipWithout } from "../support/platform.ts";
+import { skipWithout } from "../support/process/platform.ts";
 
 test.for([
   { npm: 11, name: "@quorate/core" },

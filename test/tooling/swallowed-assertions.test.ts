@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { eventually } from "../support/eventually.ts";
-import { failedAssertions } from "../support/failed-assertions.ts";
+import { failedAssertions } from "../support/runner/failed-assertions.ts";
 
 const failing = Object.entries<() => unknown>({
   "expect().toBe()": () => expect(1).toBe(2),
@@ -34,7 +34,7 @@ test("expect.poll() does not fail its test if a later attempt passes", async () 
 });
 
 test("failedAssertions is the same set if its module is loaded again", async () => {
-  const reloaded = await vi.importActual("../support/failed-assertions.ts?again");
+  const reloaded = await vi.importActual("../support/runner/failed-assertions.ts?again");
   expect(reloaded["failedAssertions"]).toBe(failedAssertions);
 });
 
@@ -46,7 +46,7 @@ test("a caught failure in a hook, a test or a concurrent test fails the run", as
     const source = `${caller}() => { try { expect(1).toBe(2); } catch {} }); test("passes", () => {});`;
     await writeFile(join(root, `${index}.test.mjs`), source);
   }
-  const setupFiles = [join(import.meta.dirname, "../support/swallowed-assertions.ts")];
+  const setupFiles = [join(import.meta.dirname, "../support/runner/swallowed-assertions.ts")];
   const config = { test: { setupFiles, globals: true, isolate: false, maxWorkers: 1, testTimeout: 0, hookTimeout: 0 } };
   await writeFile(join(root, "vitest.config.mjs"), `export default ${JSON.stringify(config)};`);
   const args = [join(import.meta.dirname, "../../node_modules/vitest/vitest.mjs"), "run", "--reporter", "json"];

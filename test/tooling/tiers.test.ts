@@ -4,7 +4,7 @@ import { join, relative, resolve } from "node:path";
 import { promisify } from "node:util";
 import { beforeAll, expect, test } from "vitest";
 import { isNativeExpected } from "../support/by-driver/expected.ts";
-import { selectTiers, tiers } from "../support/tiers.ts";
+import { selectTiers, tiers } from "../support/runner/tiers.ts";
 
 interface Listed {
   readonly projectName: string;

@@ -1,6 +1,6 @@
 import { zookeeperTest } from "@quorate/testing/vitest";
 import { describe, expect } from "vitest";
-import { throttleAfterLostResponse } from "../../../test/support/throttling.ts";
+import { throttleAfterLostResponse } from "../../../test/support/servers/throttling.ts";
 import { runCoordinator, Schedule } from "../src/index.ts";
 
 const test = zookeeperTest({ listen: false });

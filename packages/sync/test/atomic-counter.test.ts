@@ -3,7 +3,7 @@ import { zookeeperTest } from "@quorate/testing/vitest";
 import { beforeEach, describe, expect } from "vitest";
 import { eventually } from "../../../test/support/eventually.ts";
 import { failureOf } from "../../../test/support/failures.ts";
-import { captureWarnings } from "../../../test/support/process-warnings.ts";
+import { captureWarnings } from "../../../test/support/process/process-warnings.ts";
 import { AtomicCounter, CounterDataError, type CounterLayout, CounterOverflowError } from "../src/index.ts";
 
 /** A leaked watch fails the test. */

@@ -2,7 +2,7 @@ import type { Client } from "@quorate/core";
 import { zookeeperTest } from "@quorate/testing/vitest";
 import { describe, expect } from "vitest";
 import { failureOf } from "../../../test/support/failures.ts";
-import { throttleAfterLostResponse } from "../../../test/support/throttling.ts";
+import { throttleAfterLostResponse } from "../../../test/support/servers/throttling.ts";
 import { AtomicCounter, Barrier, CountDownLatch } from "../src/index.ts";
 
 const test = zookeeperTest({ listen: false });

@@ -4,8 +4,8 @@ import { Mutex } from "@quorate/lock";
 import { ZooKeeperEnsemble } from "@quorate/testing";
 import { markdownTable } from "markdown-table";
 import type { Scenario } from "../../processes/exiting-holder.ts";
-import { makeCertificates } from "../../support/certificates.ts";
-import { startHolder } from "../../support/exiting-holder.ts";
+import { startHolder } from "../../support/process/exiting-holder.ts";
+import { makeCertificates } from "../../support/security/certificates.ts";
 import { median } from "../measure.ts";
 
 export interface Failover {

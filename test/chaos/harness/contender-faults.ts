@@ -3,7 +3,7 @@ import { pause } from "@quorate/core/internal";
 import type { ReplyMatch } from "@quorate/testing";
 import { isLive } from "../../faults/support/server-view.ts";
 import { eventually } from "../../support/eventually.ts";
-import { contendersAt } from "../../support/lock-queue.ts";
+import { contendersAt } from "../../support/recipes/lock-queue.ts";
 import type { ContenderFault, ContenderStep, DroppedRequest } from "../schedule/faults.ts";
 import { now } from "../worker/log.ts";
 import { evictionsOf, pathsOf } from "../worker/paths.ts";

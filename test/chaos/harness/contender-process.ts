@@ -2,7 +2,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { execPath } from "node:process";
 import { text } from "node:stream/consumers";
-import { bundled } from "../../support/bundled.ts";
+import { bundled } from "../../support/process/bundled.ts";
 import type { ProcessExit } from "../history/history.ts";
 import type { LogRecord } from "../history/records.ts";
 import type { Settings } from "../worker/settings.ts";

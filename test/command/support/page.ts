@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { type Client, connect } from "@quorate/core";
 import { type Browser, type BrowserContextOptions, chromium, type Page } from "playwright-core";
 import { afterAll, beforeAll, inject } from "vitest";
-import { ownPath } from "../../support/own-path.ts";
+import { ownPath } from "../../support/servers/own-path.ts";
 import { QuorateProcess } from "./quorate.ts";
 
 /** Installed by scripts/test-environment.mjs, where possible. */

@@ -3,7 +3,7 @@ import { fileURLToPath } from "node:url";
 import { onAbort } from "@quorate/core/internal";
 import { TestRunner, vi } from "vitest";
 import { call } from "../../../packages/quorate/test/support/call.ts";
-import { type ProcessOptions, type Result, RunningProcess } from "../../support/running-process.ts";
+import { type ProcessOptions, type Result, RunningProcess } from "../../support/process/running-process.ts";
 
 export const bin: string = fileURLToPath(new URL("../../../packages/quorate/bin/quorate.js", import.meta.url));
 

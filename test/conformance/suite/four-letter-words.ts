@@ -1,6 +1,6 @@
 import { openAcl } from "@quorate/core";
 import { OpCode, type Operation, SetWatches2Request, SetWatchesRequest, Xid } from "@quorate/protocol";
-import { ask } from "../../support/wire.ts";
+import { ask } from "../../support/network/wire.ts";
 import type { Wire, WireCase } from "../support/wire-case.ts";
 
 /** The keys that monitoring tools read. */

@@ -1,7 +1,7 @@
 import { type DriverSession, type Logger, systemRandom } from "@quorate/core";
 import type { Operation, WatchEventType } from "@quorate/protocol";
 import { eventually } from "../../support/eventually.ts";
-import { ask } from "../../support/wire.ts";
+import { ask } from "../../support/network/wire.ts";
 import type { Route } from "./routes.ts";
 import { sessionTimeoutLimits } from "./settings.ts";
 import type { ActorOptions } from "./steps.ts";

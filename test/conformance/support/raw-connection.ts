@@ -17,7 +17,7 @@ import {
   Xid,
 } from "@quorate/protocol";
 import { defaultTransport } from "../../../packages/core/src/transport/default-transport.ts";
-import { addressOf } from "../../support/wire.ts";
+import { addressOf } from "../../support/network/wire.ts";
 
 /** A frame from the server, or the end of the connection. */
 export type ServerFrame =

@@ -9,7 +9,7 @@ import {
 import { FrameDecoder, Reader } from "@quorate/protocol";
 import { FaultProxy } from "@quorate/testing";
 import { defaultTransport } from "../../../packages/core/src/transport/default-transport.ts";
-import { addressOf } from "../../support/wire.ts";
+import { addressOf } from "../../support/network/wire.ts";
 
 /** The network path from a session to its server. */
 export interface Route {

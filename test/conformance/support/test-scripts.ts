@@ -1,4 +1,4 @@
-import { addressOf } from "../../support/wire.ts";
+import { addressOf } from "../../support/network/wire.ts";
 import type { Feature } from "../targets.ts";
 import { neededBy } from "./capabilities.ts";
 import { perform } from "./perform.ts";

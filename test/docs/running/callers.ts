@@ -3,7 +3,7 @@ import { createDispatcher } from "@quorate/registry/undici";
 import { request } from "undici";
 import { expect } from "vitest";
 import { eventually } from "../../support/eventually.ts";
-import type { RunningProcess } from "../../support/running-process.ts";
+import type { RunningProcess } from "../../support/process/running-process.ts";
 import type { Stage } from "./stage.ts";
 
 /**

@@ -1,7 +1,7 @@
 import { symlink, writeFile } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { expect, test } from "vitest";
-import { RunningProcess } from "../../support/running-process.ts";
+import { RunningProcess } from "../../support/process/running-process.ts";
 import { codeBlock } from "../documents.ts";
 import { Stage } from "./stage.ts";
 

@@ -13,7 +13,7 @@ import { openDatabase } from "../../../examples/nightly-job/src/database.ts";
 import { makeReport } from "../../../examples/nightly-job/src/nightly-report.ts";
 import { partitionsOf, work } from "../../../examples/worker-pool/src/worker.ts";
 import { eventually } from "../../support/eventually.ts";
-import { RunningProcess } from "../../support/running-process.ts";
+import { RunningProcess } from "../../support/process/running-process.ts";
 import { keeps, surviveExpiry } from "./expiries.ts";
 import { Stage } from "./stage.ts";
 

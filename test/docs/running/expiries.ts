@@ -7,7 +7,7 @@ import { Shards } from "@quorate/shards";
 import { Queue } from "@quorate/sync";
 import { expect } from "vitest";
 import { eventually } from "../../support/eventually.ts";
-import type { RunningProcess } from "../../support/running-process.ts";
+import type { RunningProcess } from "../../support/process/running-process.ts";
 import type { Stage } from "./stage.ts";
 
 type Step = (stage: Stage, running: RunningProcess) => Promise<unknown>;

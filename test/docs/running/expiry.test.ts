@@ -2,7 +2,7 @@ import { FaultProxy, type WireOp } from "@quorate/testing";
 import { afterAll, describe, expect, test } from "vitest";
 import { sections } from "../../../docs/theme/pages.mjs";
 import { eventually } from "../../support/eventually.ts";
-import type { RunningProcess } from "../../support/running-process.ts";
+import type { RunningProcess } from "../../support/process/running-process.ts";
 import { CompiledBlocks } from "../compile.ts";
 import { type CodeBlock, codeBlocks, documents } from "../documents.ts";
 import { type Expiry, expiries, surviveExpiry } from "./expiries.ts";

@@ -3,7 +3,7 @@ import { join, resolve } from "node:path";
 import { connect } from "@quorate/core";
 import { EmbeddedServer } from "@quorate/testing";
 import { expect, onTestFinished, test } from "vitest";
-import { RunningProcess } from "../../support/running-process.ts";
+import { RunningProcess } from "../../support/process/running-process.ts";
 import { codeBlock } from "../documents.ts";
 
 /** Reloads for each line of stdin, because a file watcher can miss an early change. */

@@ -3,7 +3,7 @@ import { posix, relative, sep } from "node:path";
 import { expect, test } from "vitest";
 import { parse, parseAllDocuments } from "yaml";
 import { sessionOptions } from "../../../examples/kubernetes/src/session-options.ts";
-import { RunningProcess } from "../../support/running-process.ts";
+import { RunningProcess } from "../../support/process/running-process.ts";
 
 const read = (file: string): string => readFileSync(`examples/kubernetes/${file}`, "utf8");
 const kustomization = parse(read("kustomization.yaml"));

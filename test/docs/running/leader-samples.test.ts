@@ -5,7 +5,7 @@ import { LeaderLatch } from "@quorate/leader";
 import { Group } from "@quorate/liveness";
 import { afterAll, describe, expect, test } from "vitest";
 import { eventually } from "../../support/eventually.ts";
-import { RunningProcess } from "../../support/running-process.ts";
+import { RunningProcess } from "../../support/process/running-process.ts";
 import { CompiledBlocks } from "../compile.ts";
 import { type CodeBlock, codeBlock } from "../documents.ts";
 import { Stage } from "./stage.ts";

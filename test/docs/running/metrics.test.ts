@@ -5,7 +5,7 @@ import type { AddressInfo } from "node:net";
 import { text as textOf } from "node:stream/consumers";
 import { afterAll, expect, test } from "vitest";
 import { eventually } from "../../support/eventually.ts";
-import type { RunningProcess } from "../../support/running-process.ts";
+import type { RunningProcess } from "../../support/process/running-process.ts";
 import { CompiledBlocks } from "../compile.ts";
 import { type CodeBlock, codeBlock } from "../documents.ts";
 import { portOf } from "../service-samples.ts";

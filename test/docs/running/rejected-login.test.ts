@@ -7,7 +7,7 @@ import { pathToFileURL } from "node:url";
 import { EmbeddedServer } from "@quorate/testing";
 import { afterAll, type TestContext, test } from "vitest";
 import { eventually } from "../../support/eventually.ts";
-import { RunningProcess } from "../../support/running-process.ts";
+import { RunningProcess } from "../../support/process/running-process.ts";
 import { CompiledBlocks } from "../compile.ts";
 import { type CodeBlock, codeBlock } from "../documents.ts";
 import { expressSample } from "../express-sample.ts";

@@ -2,7 +2,7 @@ import { ReadWriteLock } from "@quorate/lock";
 import { Queue } from "@quorate/sync";
 import { afterAll, describe, expect, test } from "vitest";
 import { eventually } from "../../support/eventually.ts";
-import type { RunningProcess } from "../../support/running-process.ts";
+import type { RunningProcess } from "../../support/process/running-process.ts";
 import { CompiledBlocks } from "../compile.ts";
 import { type CodeBlock, codeBlock } from "../documents.ts";
 import { Stage } from "./stage.ts";

@@ -2,7 +2,7 @@ import { resolve } from "node:path";
 import { type Client, connect, digestAcl, openAcl, Permission, readAcl } from "@quorate/core";
 import { expect, test } from "vitest";
 import { isInstalled } from "../../../scripts/environment/packages.mjs";
-import { RunningProcess } from "../../support/running-process.ts";
+import { RunningProcess } from "../../support/process/running-process.ts";
 import { CompiledBlocks } from "../compile.ts";
 import { codeBlock } from "../documents.ts";
 import { Stage } from "./stage.ts";

@@ -2,7 +2,7 @@ import { mkdir, writeFile } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { describe, expect, test } from "vitest";
 import { isInstalled } from "../../../scripts/environment/packages.mjs";
-import { RunningProcess } from "../../support/running-process.ts";
+import { RunningProcess } from "../../support/process/running-process.ts";
 import { codeBlocks, documents } from "../documents.ts";
 import { surviveExpiry } from "./expiries.ts";
 import { lines, notRun } from "./lines.ts";

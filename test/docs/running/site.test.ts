@@ -7,7 +7,7 @@ import { promisify } from "node:util";
 import { inflateSync } from "node:zlib";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { hasChromium, launchChromium } from "../../command/support/page.ts";
-import { toolOptions } from "../../support/tool-options.ts";
+import { toolOptions } from "../../support/process/tool-options.ts";
 
 const site = mkdtempSync(join(tmpdir(), "quorate-site-"));
 /** The HTML of each page, by its path. */

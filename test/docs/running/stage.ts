@@ -5,8 +5,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type Client, connect } from "@quorate/core";
 import { EmbeddedServer, type Leaks } from "@quorate/testing";
-import { type Certificates, makeCertificates } from "../../support/certificates.ts";
 import { eventually } from "../../support/eventually.ts";
+import { type Certificates, makeCertificates } from "../../support/security/certificates.ts";
 
 const answerMs = 5;
 

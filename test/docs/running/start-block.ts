@@ -1,6 +1,6 @@
 import { readFile, writeFile } from "node:fs/promises";
 import { dirname } from "node:path";
-import { RunningProcess } from "../../support/running-process.ts";
+import { RunningProcess } from "../../support/process/running-process.ts";
 import type { Scene } from "./scenes.ts";
 import type { Stage } from "./stage.ts";
 

@@ -3,7 +3,7 @@ import { dirname, join } from "node:path";
 import { afterAll, describe, expect, test } from "vitest";
 import { isNativeExpected } from "../../support/by-driver/expected.ts";
 import { eventually } from "../../support/eventually.ts";
-import { RunningProcess } from "../../support/running-process.ts";
+import { RunningProcess } from "../../support/process/running-process.ts";
 import { CompiledBlocks } from "../compile.ts";
 import { type CodeBlock, codeBlock, codeBlocks, documents } from "../documents.ts";
 import { type Scene, scenes } from "./scenes.ts";

@@ -1,6 +1,6 @@
 import { createServer, type Socket } from "node:net";
 import { FaultProxy } from "@quorate/testing";
-import { refusingPort } from "../../support/refusing-port.ts";
+import { refusingPort } from "../../support/network/refusing-port.ts";
 
 export type Fault =
   | "closed port"

@@ -1,7 +1,7 @@
 import { type Client, connect } from "@quorate/core";
 import { afterAll, afterEach, beforeAll, beforeEach } from "vitest";
 import { eventually } from "../../support/eventually.ts";
-import { type Servers, startServers } from "../../support/servers.ts";
+import { type Servers, startServers } from "../../support/servers/servers.ts";
 import { Routes } from "./routes.ts";
 import { SessionKiller } from "./session-killer.ts";
 

@@ -1,6 +1,6 @@
 import type { ProxyMode, ReplyMatch } from "@quorate/testing";
-import { openProxy, type Proxy } from "../../support/proxies.ts";
-import type { Servers } from "../../support/servers.ts";
+import { openProxy, type Proxy } from "../../support/network/proxies.ts";
+import type { Servers } from "../../support/servers/servers.ts";
 
 /** One client's private proxies to all members, so that faults injected here affect only that client. */
 export class Routes implements AsyncDisposable {

@@ -1,6 +1,6 @@
 import type { Client } from "@quorate/core";
 import { eventually } from "../../support/eventually.ts";
-import type { Servers } from "../../support/servers.ts";
+import type { Servers } from "../../support/servers/servers.ts";
 
 /**
  * The live sessions according to the leader, which is the only server that expires them. Asks twice, because the leader

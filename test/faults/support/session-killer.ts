@@ -4,8 +4,8 @@ import { defaultTransport } from "../../../packages/core/src/transport/default-t
 import { RawConnection } from "../../conformance/support/raw-connection.ts";
 import { driverOver } from "../../support/by-driver/driver-over.ts";
 import { eventually } from "../../support/eventually.ts";
-import type { Proxy } from "../../support/proxies.ts";
-import type { Servers } from "../../support/servers.ts";
+import type { Proxy } from "../../support/network/proxies.ts";
+import type { Servers } from "../../support/servers/servers.ts";
 
 /**
  * Simulates session expiry. Records a client's session passwords, and uses them to close its sessions from another

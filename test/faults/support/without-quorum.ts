@@ -1,4 +1,4 @@
-import type { Servers } from "../../support/servers.ts";
+import type { Servers } from "../../support/servers/servers.ts";
 
 /** Kills two of the three servers, runs `meanwhile`, and restarts them. */
 export async function withoutQuorum(ensemble: Servers, meanwhile: () => Promise<void>): Promise<void> {

@@ -5,7 +5,7 @@ import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { inject } from "vitest";
-import { bundled } from "../../support/bundled.ts";
+import { bundled } from "../../support/process/bundled.ts";
 
 /** A child process that runs a file in `workers/` with the suite's driver, and prints its reports as JSON lines. */
 export class Worker<Report> implements AsyncDisposable {

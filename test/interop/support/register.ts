@@ -1,6 +1,6 @@
 import type { Client } from "@quorate/core";
 import { expect } from "vitest";
-import { ownPath } from "../../support/own-path.ts";
+import { ownPath } from "../../support/servers/own-path.ts";
 import { ServerView } from "./server-view.ts";
 
 /**

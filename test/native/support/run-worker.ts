@@ -2,7 +2,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { execPath } from "node:process";
 import { text } from "node:stream/consumers";
-import { bundled } from "../../support/bundled.ts";
+import { bundled } from "../../support/process/bundled.ts";
 
 export interface Ended {
   /** Undefined if it was killed. */

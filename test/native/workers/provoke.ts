@@ -17,7 +17,7 @@ import {
   wireDriver,
 } from "@quorate/core";
 import { native } from "@quorate/native";
-import { holdEventLoop } from "../../support/hold-event-loop.ts";
+import { holdEventLoop } from "../../support/process/hold-event-loop.ts";
 
 const [fault = "", by = "", connectString = ""] = process.argv.slice(2);
 

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { folderOf } from "../../runtimes/support/runtimes.ts";
-import { RunningProcess } from "../../support/running-process.ts";
+import { RunningProcess } from "../../support/process/running-process.ts";
 import { runIn } from "../consumer.ts";
 
 const verdaccio = "verdaccio@6.10.4";

@@ -1,6 +1,6 @@
 import { type Client, type ConnectOptions, connect, creatorAcl } from "@quorate/core";
 import { afterEach, beforeEach, inject, vi } from "vitest";
-import { ownPath } from "../../support/own-path.ts";
+import { ownPath } from "../../support/servers/own-path.ts";
 
 /**
  * Two services that cannot read each other's znodes, as docs/operating/security.md recommends, and a directory that

@@ -12,8 +12,8 @@ export default defineConfig({
   resolve: { conditions, alias: [{ find: /^undici$/, replacement: process.env["UNDICI"] ?? "undici" }] },
   ssr: { resolve: { conditions } },
   test: {
-    include: ["test/integration/registry-undici*.test.ts"],
-    globalSetup: ["test/support/shared-embedded.ts"],
+    include: ["test/integration/registry/undici/*.test.ts"],
+    globalSetup: ["test/support/runner/shared-embedded.ts"],
     isolate: false,
     testTimeout: 60_000,
     hookTimeout: 120_000,

@@ -3,7 +3,7 @@ import { Barrier, CountDownLatch } from "@quorate/sync";
 import { type SimulatedEnsemble, simulate, type World } from "@quorate/testing/simulation";
 import { expect, test, vi } from "vitest";
 import type { SimulatedWorld } from "../../../packages/testing/src/simulation/world.ts";
-import { beforeNextDelete } from "../../support/before-next-delete.ts";
+import { beforeNextDelete } from "../../support/client/before-next-delete.ts";
 
 const connected = (): Promise<Client> => connect("zk1:2181", { sessionTimeoutMs: 10_000 });
 

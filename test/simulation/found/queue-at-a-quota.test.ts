@@ -2,7 +2,7 @@ import type { Client } from "@quorate/core";
 import { Queue, type QueueItem } from "@quorate/sync";
 import { simulate } from "@quorate/testing/simulation";
 import { expect, test } from "vitest";
-import { setHardQuota } from "../../support/hard-quota.ts";
+import { setHardQuota } from "../../support/servers/hard-quota.ts";
 import { connected, quick } from "../support/connected.ts";
 
 const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));

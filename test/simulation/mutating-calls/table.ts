@@ -1,6 +1,6 @@
 import { applyChange } from "../../../packages/inspector/src/inspection/changes/apply-change.ts";
 import { ReadLock, WriteLock } from "../../../packages/lock/src/read-write-lock.ts";
-import { type PublicCall, publicCalls } from "../../support/public-calls.ts";
+import { type PublicCall, publicCalls } from "../../support/recipes/public-calls.ts";
 import { configRows } from "./config.ts";
 import { coreRows } from "./core.ts";
 import { inspectorRows } from "./inspector.ts";

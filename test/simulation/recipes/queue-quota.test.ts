@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { Queue } from "@quorate/sync";
-import { setHardQuota } from "../../support/hard-quota.ts";
+import { setHardQuota } from "../../support/servers/hard-quota.ts";
 import { connected, quick } from "../support/connected.ts";
 import { Holds } from "../support/holds.ts";
 import { leftBehind } from "../support/left-behind.ts";

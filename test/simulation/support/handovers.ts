@@ -5,7 +5,7 @@ import { MultiLock, Mutex, ReadWriteLock, Semaphore } from "@quorate/lock";
 import { Schedule } from "@quorate/schedule";
 import { Shards } from "@quorate/shards";
 import { Barrier, CountDownLatch, DoubleBarrier, Queue } from "@quorate/sync";
-import { addStalledWaiter, lockNewKeys } from "../../support/lock-shortcuts.ts";
+import { addStalledWaiter, lockNewKeys } from "../../support/recipes/lock-shortcuts.ts";
 
 /** The successor's callback. It receives the lease, if the recipe has one. */
 type Enter = (lease?: Pick<Lease, "assertHeld">) => Promise<void>;

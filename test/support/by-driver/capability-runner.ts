@@ -117,11 +117,11 @@ function projectOf(file: RunnerTestFile): string {
   return file.projectName ?? "";
 }
 
-/** Such as `integration/lock`. */
+/** Such as `integration/all-backends/lock`. */
 function suiteOf(file: RunnerTestFile): string {
   return relative("test", file.name)
     .replaceAll(sep, "/")
-    .replace(/\.test\.ts$/, "");
+    .replace(/(\.extended)?\.test\.ts$/, "");
 }
 
 function titlesBelow(task: RunnerTask): string[] {

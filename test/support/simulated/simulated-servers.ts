@@ -3,7 +3,7 @@ import { parseSrvr } from "../../../packages/testing/src/ensemble/ensemble-membe
 import type { SimulatedEnsemble } from "../../../packages/testing/src/simulation/ensemble/ensemble.ts";
 import type { Member } from "../../../packages/testing/src/simulation/ensemble/member.ts";
 import { eventually } from "../eventually.ts";
-import { ask } from "../wire.ts";
+import { ask } from "../network/wire.ts";
 import { settings } from "./settings.ts";
 import { SimulatedProxy } from "./simulated-proxy.ts";
 import { thisWorld } from "./world.ts";

@@ -1,7 +1,7 @@
 import type { Acl, Client, Session } from "@quorate/core";
 import { onAbort } from "@quorate/core/internal";
 import type { EmbeddedServer } from "@quorate/testing";
-import { failedAssertions } from "../../support/failed-assertions.ts";
+import { failedAssertions } from "../../support/runner/failed-assertions.ts";
 import { allowedCodes, type CallKind } from "./contract.ts";
 import type { Effect, Fault } from "./faults.ts";
 import type { LateWrite } from "./late-write.ts";

@@ -1,7 +1,7 @@
 import { spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import { onTestFinished } from "vitest";
-import { bundled } from "../../../../test/support/bundled.ts";
+import { bundled } from "../../../../test/support/process/bundled.ts";
 
 export interface ReaderProcess {
   /** The next line of output, or `died` if the process has ended. */

@@ -2,7 +2,7 @@ import { type Client, type ConnectOptions, connect, creatorAcl, openAcl, readAcl
 import { type SimulatedEnsemble, simulate, type World } from "@quorate/testing/simulation";
 import { describe, expect, test } from "vitest";
 import * as z from "zod";
-import { setHardQuota } from "../../../../test/support/hard-quota.ts";
+import { setHardQuota } from "../../../../test/support/servers/hard-quota.ts";
 import { ConfigTree, ConfigWatcher, type WatcherOptions } from "../../src/index.ts";
 
 const path = "/config/app";

@@ -1,7 +1,7 @@
 import { chmod, mkdir, readdir, readFile, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { beforeEach, describe, expect, test } from "vitest";
-import { skipWithout } from "../../../../test/support/platform.ts";
+import { skipWithout } from "../../../../test/support/process/platform.ts";
 import type { ConfigSnapshotError } from "../../src/errors.ts";
 import { type Binding, SnapshotFile, type SnapshotNode } from "../../src/live/snapshot.ts";
 import { temporaryDirectory } from "../support/servers.ts";

@@ -4,7 +4,7 @@ import type { EmbeddedServer } from "@quorate/testing";
 import { beforeEach, expect, test } from "vitest";
 import * as z from "zod";
 import { eventually } from "../../../../test/support/eventually.ts";
-import { refusingPort } from "../../../../test/support/refusing-port.ts";
+import { refusingPort } from "../../../../test/support/network/refusing-port.ts";
 import { ConfigTree, type TreeOptions } from "../../src/index.ts";
 import { clientOf, startServer, temporaryDirectory } from "../support/servers.ts";
 

@@ -2,7 +2,7 @@ import { type Client, connect } from "@quorate/core";
 import { simulate, type World } from "@quorate/testing/simulation";
 import { expect, test, vi } from "vitest";
 import * as z from "zod";
-import { beforeNextCommit } from "../../../../test/support/before-next-commit.ts";
+import { beforeNextCommit } from "../../../../test/support/client/before-next-commit.ts";
 import type { SimulatedWorld } from "../../../testing/src/simulation/world.ts";
 import { ConfigWatcher, type SetOptions } from "../../src/index.ts";
 import { clientOf, startServer } from "../support/servers.ts";

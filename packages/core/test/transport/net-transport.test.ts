@@ -4,7 +4,7 @@ import { networkInterfaces } from "node:os";
 import { createServer as createTlsServer } from "node:tls";
 import { afterEach, describe, expect, it } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
-import { captureWarnings } from "../../../../test/support/process-warnings.ts";
+import { captureWarnings } from "../../../../test/support/process/process-warnings.ts";
 import type { TlsOptions } from "../../src/driver/tls-options.ts";
 import { netTransport } from "../../src/transport/net-transport.ts";
 import type { ByteStream, StreamEvents } from "../../src/transport/transport.ts";

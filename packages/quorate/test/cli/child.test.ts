@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import tty from "node:tty";
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
-import { skipWithout } from "../../../../test/support/platform.ts";
+import { skipWithout } from "../../../../test/support/process/platform.ts";
 import { type ChildOptions, runChild } from "../../src/cli/child.ts";
 import { Interrupt } from "../../src/cli/interrupt.ts";
 

@@ -1,7 +1,7 @@
 import { connect } from "@quorate/core";
 import { EmbeddedServer } from "@quorate/testing";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { refusingPort } from "../../../../test/support/refusing-port.ts";
+import { refusingPort } from "../../../../test/support/network/refusing-port.ts";
 import { commandGroups } from "../../src/cli/command-table.ts";
 import { moveOptionsAfterCommand } from "../../src/cli/common-options.ts";
 import { programFor } from "../../src/cli/program.ts";

@@ -1,7 +1,7 @@
 import { constants } from "node:os";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
-import { skipWithout } from "../../../../test/support/platform.ts";
+import { skipWithout } from "../../../../test/support/process/platform.ts";
 import { enclosingShell } from "../../src/cli/enclosing-shell.ts";
 import { Interrupt } from "../../src/cli/interrupt.ts";
 

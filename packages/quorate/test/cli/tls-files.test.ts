@@ -3,8 +3,8 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { makeCertificates } from "../../../../test/support/certificates.ts";
-import { skipWithout } from "../../../../test/support/platform.ts";
+import { skipWithout } from "../../../../test/support/process/platform.ts";
+import { makeCertificates } from "../../../../test/support/security/certificates.ts";
 import { renewableTlsOf } from "../../src/cli/tls-files.ts";
 
 test("renewableTlsOf() rereads files for each connection, but reads a pipe only once", async () => {

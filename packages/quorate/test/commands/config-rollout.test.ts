@@ -3,7 +3,7 @@ import type { Client } from "@quorate/core";
 import type { EmbeddedServer } from "@quorate/testing";
 import { afterEach, expect, test, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
-import { skipWithout } from "../../../../test/support/platform.ts";
+import { skipWithout } from "../../../../test/support/process/platform.ts";
 import { useClient } from "../../../../test/support/use-server.ts";
 import { commandGroups } from "../../src/cli/command-table.ts";
 import { Interpreter } from "../../src/commands/shell/interpreter.ts";

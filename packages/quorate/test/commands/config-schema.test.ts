@@ -5,7 +5,7 @@ import { ConfigWatcher } from "@quorate/config";
 import type { Client } from "@quorate/core";
 import type { EmbeddedServer } from "@quorate/testing";
 import { afterEach, expect, test, vi } from "vitest";
-import { skipWithout } from "../../../../test/support/platform.ts";
+import { skipWithout } from "../../../../test/support/process/platform.ts";
 import { useClient } from "../../../../test/support/use-server.ts";
 import { Call, type Called, call } from "../support/call.ts";
 

@@ -3,7 +3,7 @@ import type { Client } from "@quorate/core";
 import { historyPathOf, parentPath } from "@quorate/core/internal";
 import type { EmbeddedServer } from "@quorate/testing";
 import { afterEach, expect, test, vi } from "vitest";
-import { skipWithout } from "../../../../test/support/platform.ts";
+import { skipWithout } from "../../../../test/support/process/platform.ts";
 import { useClient } from "../../../../test/support/use-server.ts";
 import { type Called, call } from "../support/call.ts";
 

@@ -6,8 +6,8 @@ import { join } from "node:path";
 import { ConnectError, connect, digestAcl, readAcl } from "@quorate/core";
 import { EmbeddedServer } from "@quorate/testing";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { skipWithout } from "../../../../test/support/platform.ts";
-import { type RefusingPort, refusingPort } from "../../../../test/support/refusing-port.ts";
+import { type RefusingPort, refusingPort } from "../../../../test/support/network/refusing-port.ts";
+import { skipWithout } from "../../../../test/support/process/platform.ts";
 import { Call, call } from "../support/call.ts";
 
 let directory: string;

@@ -5,7 +5,7 @@ import { gunzipSync, gzipSync } from "node:zlib";
 import { type Client, connect, creatorAcl } from "@quorate/core";
 import type { EmbeddedServer } from "@quorate/testing";
 import { afterEach, describe, expect, test, vi } from "vitest";
-import { skipWithout } from "../../../../test/support/platform.ts";
+import { skipWithout } from "../../../../test/support/process/platform.ts";
 import { useClient } from "../../../../test/support/use-server.ts";
 import { call } from "../support/call.ts";
 

@@ -2,7 +2,7 @@ import { ConfigWatcher } from "@quorate/config";
 import { Client, digestAcl, Permission } from "@quorate/core";
 import type { EmbeddedServer } from "@quorate/testing";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { refusingPort } from "../../../../test/support/refusing-port.ts";
+import { refusingPort } from "../../../../test/support/network/refusing-port.ts";
 import { useClient } from "../../../../test/support/use-server.ts";
 import { type Called, call } from "../support/call.ts";
 

@@ -8,7 +8,7 @@ import { ServiceRegistry } from "@quorate/registry";
 import { type EmbeddedServer, FaultProxy } from "@quorate/testing";
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
-import { skipWithout } from "../../../../test/support/platform.ts";
+import { skipWithout } from "../../../../test/support/process/platform.ts";
 import { useClient } from "../../../../test/support/use-server.ts";
 import { Output } from "../../src/cli/output.ts";
 import { Call, type Called, call } from "../support/call.ts";

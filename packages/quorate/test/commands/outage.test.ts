@@ -4,7 +4,7 @@ import { Mutex } from "@quorate/lock";
 import { EmbeddedServer } from "@quorate/testing";
 import { expect, test } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
-import { refusingPort } from "../../../../test/support/refusing-port.ts";
+import { refusingPort } from "../../../../test/support/network/refusing-port.ts";
 import { call } from "../support/call.ts";
 
 test("a command does not suggest 'quorate dev' if one server runs without a quorum", async () => {

@@ -6,7 +6,7 @@ import { Queue } from "@quorate/sync";
 import { EmbeddedServer } from "@quorate/testing";
 import { expect, test } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
-import { skipWithout } from "../../../../test/support/platform.ts";
+import { skipWithout } from "../../../../test/support/process/platform.ts";
 import { useServer } from "../../../../test/support/use-server.ts";
 import { Call, call } from "../support/call.ts";
 

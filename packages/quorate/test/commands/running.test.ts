@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { connect } from "@quorate/core";
 import type { EmbeddedServer } from "@quorate/testing";
 import { expect, test, vi } from "vitest";
-import { skipWithout } from "../../../../test/support/platform.ts";
+import { skipWithout } from "../../../../test/support/process/platform.ts";
 import { useServer } from "../../../../test/support/use-server.ts";
 import { Call, call } from "../support/call.ts";
 

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { EmbeddedServer } from "@quorate/testing";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { type Certificates, makeCertificates } from "../../../../test/support/certificates.ts";
+import { type Certificates, makeCertificates } from "../../../../test/support/security/certificates.ts";
 import { Call, call } from "../support/call.ts";
 
 let server: EmbeddedServer;

@@ -4,7 +4,7 @@ import { type Client, NoAuthError, NoNodeError, Permission } from "@quorate/core
 import { ErrorCode } from "@quorate/protocol";
 import type { EmbeddedServer } from "@quorate/testing";
 import { expect, test } from "vitest";
-import { refusingPort } from "../../../../test/support/refusing-port.ts";
+import { refusingPort } from "../../../../test/support/network/refusing-port.ts";
 import { useClient } from "../../../../test/support/use-server.ts";
 import { ignoreUnreadable } from "../../src/commands/watch.ts";
 import { call } from "../support/call.ts";

@@ -6,7 +6,7 @@ import { Mutex, ReadWriteLock, Semaphore } from "@quorate/lock";
 import type { EmbeddedServer } from "@quorate/testing";
 import { afterEach, expect, test, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
-import { waitForContenders } from "../../../../test/support/lock-queue.ts";
+import { waitForContenders } from "../../../../test/support/recipes/lock-queue.ts";
 import { useClient } from "../../../../test/support/use-server.ts";
 import { Call, type Called, call } from "../support/call.ts";
 

@@ -7,7 +7,7 @@ import { type Client, connect } from "@quorate/core";
 import { EmbeddedServer } from "@quorate/testing";
 import { type Dispatcher, fetch, Headers, ProxyAgent, request } from "undici";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from "vitest";
-import { HttpBackend } from "../../../../test/support/http-backend.ts";
+import { HttpBackend } from "../../../../test/support/network/http-backend.ts";
 import { ServiceRegistry } from "../../src/index.ts";
 import { createDispatcher } from "../../src/undici.ts";
 

@@ -6,7 +6,7 @@ import { EmbeddedServer } from "@quorate/testing";
 import { request } from "undici";
 import { afterEach, beforeEach, expect, onTestFinished, test } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
-import { HttpBackend } from "../../../../test/support/http-backend.ts";
+import { HttpBackend } from "../../../../test/support/network/http-backend.ts";
 import { ServiceRegistry } from "../../src/index.ts";
 import { createDispatcher, type DispatcherOptions } from "../../src/undici.ts";
 

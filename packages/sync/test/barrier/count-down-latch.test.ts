@@ -1,7 +1,7 @@
 import type { Client } from "@quorate/core";
 import { zookeeperTest } from "@quorate/testing/vitest";
 import { beforeEach, describe, expect } from "vitest";
-import { beforeNextCommit } from "../../../../test/support/before-next-commit.ts";
+import { beforeNextCommit } from "../../../../test/support/client/before-next-commit.ts";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { failureOf } from "../../../../test/support/failures.ts";
 import { CountDownLatch } from "../../src/count-down-latch.ts";

@@ -1,6 +1,6 @@
 import { digestAcl } from "@quorate/core";
 import { describe, expect, test, vi } from "vitest";
-import { beforeNextCommit } from "../../../../test/support/before-next-commit.ts";
+import { beforeNextCommit } from "../../../../test/support/client/before-next-commit.ts";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { failureOf } from "../../../../test/support/failures.ts";
 import { ownServer } from "../../../../test/support/own-server.ts";

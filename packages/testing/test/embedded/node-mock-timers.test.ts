@@ -3,7 +3,7 @@ import { connect } from "@quorate/core";
 import { Mutex } from "@quorate/lock";
 import { EmbeddedServer } from "@quorate/testing";
 import { expect, onTestFinished, test } from "vitest";
-import { captureWarnings } from "../../../../test/support/process-warnings.ts";
+import { captureWarnings } from "../../../../test/support/process/process-warnings.ts";
 
 test.for(["before", "after"])(
   "a client runs in real time if node:test's timers are mocked %s connect()",

@@ -1,7 +1,7 @@
 import { type Client, type ConnectOptions, connect, NodeExistsError, NoNodeError, wireDriver } from "@quorate/core";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { makeCertificates } from "../../../../test/support/certificates.ts";
 import { eventually } from "../../../../test/support/eventually.ts";
+import { makeCertificates } from "../../../../test/support/security/certificates.ts";
 import { EmbeddedServer, EmbeddedServerError } from "../../src/index.ts";
 import { RawConnection } from "./support/raw-session.ts";
 

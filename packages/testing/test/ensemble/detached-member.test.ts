@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
-import { skipWithout } from "../../../../test/support/platform.ts";
+import { skipWithout } from "../../../../test/support/process/platform.ts";
 import { DetachedMember } from "../../src/ensemble/local-cluster/detached-member.ts";
 
 let directory: string;

@@ -1,7 +1,7 @@
 import { connect, type TlsOptions } from "@quorate/core";
 import { EmbeddedServer } from "@quorate/testing";
 import { expect, test, vi } from "vitest";
-import { makeCertificates } from "../../../../../test/support/certificates.ts";
+import { makeCertificates } from "../../../../../test/support/security/certificates.ts";
 import { Inspection } from "../../../src/inspection/inspection.ts";
 import { Reader } from "../support/reader.ts";
 

@@ -4,7 +4,7 @@ import { networkInterfaces } from "node:os";
 import { connect } from "@quorate/core";
 import { EmbeddedServer } from "@quorate/testing";
 import { afterEach, expect, test, vi } from "vitest";
-import { refusingPort } from "../../../../../test/support/refusing-port.ts";
+import { refusingPort } from "../../../../../test/support/network/refusing-port.ts";
 import { measureClock } from "../../../src/commands/doctor/check-clocks.ts";
 import { checkEnsemble, checkServers } from "../../../src/commands/doctor/check-servers.ts";
 import { checkSession } from "../../../src/commands/doctor/check-session.ts";

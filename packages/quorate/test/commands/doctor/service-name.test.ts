@@ -1,7 +1,7 @@
 import dns from "node:dns/promises";
 import { EmbeddedServer } from "@quorate/testing";
 import { expect, test } from "vitest";
-import { DnsServer } from "../../../../../test/support/dns-server.ts";
+import { DnsServer } from "../../../../../test/support/network/dns-server.ts";
 import { call } from "../../support/call.ts";
 
 test("status and doctor query each server of a dns-srv:// address, and status fails if it has none", async () => {

@@ -2,7 +2,7 @@ import { type Client, connect } from "@quorate/core";
 import { EmbeddedServer } from "@quorate/testing";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi } from "vitest";
 import { eventually } from "../../../../../test/support/eventually.ts";
-import { skipWithout } from "../../../../../test/support/platform.ts";
+import { skipWithout } from "../../../../../test/support/process/platform.ts";
 import { commandGroups } from "../../../src/cli/command-table.ts";
 import { Output } from "../../../src/cli/output.ts";
 import { Interpreter } from "../../../src/commands/shell/interpreter.ts";

@@ -1,0 +1,68 @@
+import { execFile } from "node:child_process";
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { promisify } from "node:util";
+import { connect } from "@quorate/core";
+import { Mutex } from "@quorate/lock";
+import { AtomicCounter } from "@quorate/sync";
+import type { ZooKeeperEnsemble } from "@quorate/testing";
+import { expect, onTestFinished, test } from "vitest";
+import { codeBlock } from "../docs/documents.ts";
+import { eventually } from "../support/eventually.ts";
+import { faultFree, startEnsemble } from "../support/servers/ensembles.ts";
+
+const commandsAt = (anchor: string): string => codeBlock(`docs/operating/backups.md#${anchor}`, "sh").code;
+
+/** Returns a function that runs commands with the manual's variables, set for one member. */
+async function shellOf(ensemble: ZooKeeperEnsemble, id: number, backup: string) {
+  const conf = await ensemble.fourLetter(id, "conf");
+  // The server reports each directory with `version-2` appended.
+  const directory = (key: string): string =>
+    dirname(new RegExp(`^${key}=(.+)$`, "m").exec(conf)?.[1] ?? expect.fail(`conf has no ${key}`));
+  const env = { ...process.env, BACKUP: backup, DATA_DIR: directory("dataDir"), LOG_DIR: directory("dataLogDir") };
+  return (commands: string) => promisify(execFile)("sh", ["-euc", commands], { env });
+}
+
+test("the manual's restore gives a quorum with the backup's data, and a revived lock is released when its session expires", async () => {
+  const directory = await mkdtemp(join(tmpdir(), "quorate-backup-"));
+  onTestFinished(() => rm(directory, { recursive: true }));
+  await using ensemble = await startEnsemble({ ...faultFree, provider: "process" });
+  const ids = ensemble.members.map(({ id }) => id);
+  const shells = await Promise.all(ids.map((id) => shellOf(ensemble, id, join(directory, "backup"))));
+  const [source = expect.fail("no member")] = shells;
+
+  await using before = await connect(ensemble.connectString);
+  await before.create("/lock");
+  await new AtomicCounter(before, "/ids").set(1);
+  const lease = await new Mutex(before, "/lock").acquire();
+  // A write needs only a majority, so this member may log it later.
+  await eventually(() => source('grep -rq /lock/ "$LOG_DIR"'));
+  await source(commandsAt("backing-up"));
+  await lease.release();
+  await new AtomicCounter(before, "/ids").set(2);
+
+  // Steps 1 to 4.
+  await before.close();
+  await Promise.all(ids.map((id) => ensemble.stop(id)));
+  for (const shell of shells) await shell(commandsAt("replacing-the-data"));
+  await Promise.all(ids.map((id) => ensemble.start(id)));
+  await ensemble.ready();
+
+  // Step 5.
+  for (const id of ids)
+    await eventually(async () => /^zk_ephemerals_count\t0$/m.test(await ensemble.fourLetter(id, "mntr")));
+
+  // Step 6.
+  await using operator = await connect(ensemble.connectString);
+  const counter = new AtomicCounter(operator, "/ids");
+  expect(await counter.get()).toBe(1n);
+  // The contender was revived: its deletion has a later epoch, the upper half of a zxid, than its creation.
+  const { stat } = await operator.get("/lock");
+  expect(stat.pzxid >> 32n).toBeGreaterThan(lease.fencingToken >> 32n);
+  await counter.set(2);
+
+  // Step 7.
+  await using after = await connect(ensemble.connectString);
+  expect(await new Mutex(after, "/lock").run(() => new AtomicCounter(after, "/ids").get())).toBe(2n);
+});

@@ -1,0 +1,118 @@
+import { type Client, connect, type Lease, wireDriver } from "@quorate/core";
+import { Mutex, ReadWriteLock } from "@quorate/lock";
+import { simulate, type World } from "@quorate/testing/simulation";
+import { describe, expect, it } from "vitest";
+import { distantTransport } from "../support/distant-transport.ts";
+import { runs } from "../support/runs.ts";
+
+const roundTripMs = 20;
+const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
+
+function connectDistant(world: World, count: number): Promise<Client[]> {
+  const { connectString } = world.ensemble({ members: 1 });
+  const open = () => connect(connectString, { driver: wireDriver({ transport: distantTransport(roundTripMs) }) });
+  return Promise.all(Array.from({ length: count }, open));
+}
+
+it.for([
+  { count: 2, holdMs: 50 },
+  { count: 3, holdMs: 50 },
+  { count: 10, holdMs: 0 },
+])("a mutex is free for one round trip between holds of $holdMs ms by $count clients", ({ count, holdMs }) =>
+  simulate(runs(1), async (world) => {
+    const starts: number[] = [];
+    const hold = async (): Promise<void> => {
+      starts.push(world.now);
+      if (holdMs > 0) await sleep(holdMs);
+    };
+    const contend = async (client: Client): Promise<void> => {
+      while (starts.length <= 40) await new Mutex(client, "/lock").run(hold);
+    };
+    await Promise.all((await connectDistant(world, count)).map(contend));
+    const intervalMs = ((starts[40] as number) - (starts[10] as number)) / 30;
+    expect((intervalMs - holdMs) / roundTripMs).toBeLessThan(1.2);
+  }),
+);
+
+it("a reader acquires in one round trip while other readers of its client create their znodes", () =>
+  simulate(runs(1), async (world) => {
+    const [client] = (await connectDistant(world, 1)) as [Client];
+    await client.create("/lock");
+    const waitMs = async (delayMs: number): Promise<number> => {
+      await sleep(delayMs);
+      const start = world.now;
+      return new ReadWriteLock(client, "/lock").read.run(() => world.now - start);
+    };
+    expect(Math.max(...(await Promise.all([0, 2, 4, 6].map(waitMs)))) / roundTripMs).toBeLessThan(1.2);
+  }));
+
+describe("a waiter that reconnects to a lagging server", () => {
+  it.for(["012", "021", "102", "120", "201", "210"])(
+    "acquires only after the last of three earlier contenders, which leave in the order %s",
+    (order) =>
+      simulate(runs(8), async (world) => {
+        const ensemble = world.ensemble();
+        await (await connect(ensemble.connectString)).create("/lock");
+        const addressOf = (id = 0): string => ensemble.connectString.split(",")[id - 1] as string;
+        const leader = ensemble.leader?.id;
+        const lagging = leader === 1 ? 2 : 1;
+        const open = () => connect(addressOf(leader), { sessionTimeoutMs: 40_000 });
+
+        const earlier: Client[] = [];
+        for (const _ of order) {
+          const client = await open();
+          earlier.push(client);
+          new Mutex(client, "/lock").acquire().catch(() => {});
+          await sleep(100);
+        }
+        const waiter = await open();
+        let lease: Lease | undefined;
+        void new Mutex(waiter, "/lock").acquire().then((acquired) => (lease = acquired));
+        await sleep(100);
+
+        // A partitioned follower serves its outdated state for a few ticks.
+        const reconnectAndLag = async (): Promise<void> => {
+          await sleep(Math.floor(Math.random() * 3) * 1_000 + Math.random() * 6);
+          waiter.setServers(addressOf(lagging));
+          await sleep(0);
+          await waiter.whenConnected();
+          ensemble.partition([lagging]);
+          await sleep(Math.random() * 2_000);
+          ensemble.heal();
+        };
+        const lag = reconnectAndLag();
+        for (const index of order) {
+          expect(lease).toBeUndefined();
+          await Promise.all([earlier[Number(index)]?.close(), sleep(1_000)]);
+        }
+        await lag;
+        await sleep(10_000);
+        expect(lease?.signal.aborted).toBe(false);
+        expect(await (await open()).children("/lock")).toHaveLength(1);
+      }),
+  );
+});
+
+it.for([
+  { extraLockPatterns: ["__READ__", "__WRIT__"], hasEarlierWriter: false },
+  { extraLockPatterns: ["__READ__", "__WRIT__"], hasEarlierWriter: true },
+  { extraLockPatterns: ["-__READ__", "-__WRIT__"], hasEarlierWriter: false },
+  { extraLockPatterns: ["__"], hasEarlierWriter: false },
+])("a mutex waits for a writer that has downgraded: %j", ({ extraLockPatterns, hasEarlierWriter }) =>
+  simulate(runs(1), async (world) => {
+    const [first, second, third] = (await connectDistant(world, 3)) as [Client, Client, Client];
+    const earlier = hasEarlierWriter ? await new ReadWriteLock(first, "/lock").write.acquire() : undefined;
+    const writing = new ReadWriteLock(second, "/lock").write.acquire();
+    await sleep(500);
+    let isHeld = false;
+    const waiting = new Mutex(third, "/lock", { extraLockPatterns }).run(() => (isHeld = true));
+    await sleep(500);
+    await earlier?.release();
+    await sleep(500);
+    const reader = await (await writing).downgrade();
+    await sleep(500);
+    expect(isHeld).toBe(false);
+    await reader.release();
+    expect(await waiting).toBe(true);
+  }),
+);
