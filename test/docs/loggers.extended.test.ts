@@ -67,7 +67,7 @@ it.each(Object.entries(loggers))(
         output = "";
         client.logger[level]("job /a%c3%d0 failed", { error, token: 2n ** 60n + 1n });
         await eventually(() => expect(output).toContain("job /a%c3%d0 failed"));
-        for (const part of ["card declined", "bank away", "loggers.test.ts", "1152921504606846977"]) {
+        for (const part of ["card declined", "bank away", "loggers.extended.test.ts", "1152921504606846977"]) {
           expect(output).toContain(part);
         }
         // Only Nest's loggers, which get no details, have the reason in the message.

@@ -14,7 +14,7 @@ import { describe, expect, test, vi } from "vitest";
 import { Link } from "../sweep/support/link.ts";
 import { inVirtualTime, poll, sleep } from "../sweep/support/virtual-time.ts";
 
-// cancellation/cancellation.test.ts checks how each loop ends, and whether its callback keeps the lease.
+// cancellation/cancellation.extended.test.ts checks how each loop ends, and whether its callback keeps the lease.
 
 interface Context {
   readonly server: EmbeddedServer;

@@ -8,7 +8,7 @@ import { describe, expect, test, vi } from "vitest";
 import { Link } from "../sweep/support/link.ts";
 import { inVirtualTime, poll, sleep } from "../sweep/support/virtual-time.ts";
 
-// shutdown-servers.test.ts has the tests with real HTTP servers.
+// shutdown-servers.extended.test.ts has the tests with real HTTP servers.
 
 interface Context {
   readonly client: Client;

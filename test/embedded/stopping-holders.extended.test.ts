@@ -142,7 +142,7 @@ async function until(condition: () => boolean | Promise<boolean>): Promise<void>
   expect(await poll(condition)).toBe(true);
 }
 
-/** How a stopped call settles is the subject of cancellation/cancellation.test.ts. */
+/** How a stopped call settles is the subject of cancellation/cancellation.extended.test.ts. */
 const settled = (call: Promise<unknown>): Promise<unknown> => call.catch(() => {});
 
 /** A holder whose last step starts with the stop, takes no signal, and ends with a fenced write. */

@@ -5,6 +5,6 @@ import { runOn } from "./support/runtimes.ts";
 test.for(["node-20", "node-26"] as const)("the tests of shutdown() pass on %s", async (node) => {
   const options = ["--project", "embedded", "--maxWorkers", "1", "--reporter", "verbose", "test/embedded/shutdown"];
   const report = await runOn(node, ["node_modules/vitest/vitest.mjs", "run", ...options], { NO_COLOR: "1" });
-  expect(report).toContain("shutdown-servers.test.ts");
+  expect(report).toContain("shutdown-servers.extended.test.ts");
   expect(report).toMatch(/Tests +(\d+) passed \(\1\)/);
 });
