@@ -12,7 +12,8 @@
  * mutex with one client and with ten, and 4 times for the semaphore.
  *
  * The scenarios named "HTTP" compare a mutex in an HTTP handler with a bare socket, which knows the existing directories
- * and sends the writes of all waiting handlers in one transaction. Another process sends the requests, one at a time on
+ * and sends the writes of all waiting handlers in one transaction. In the same round trip, one `multiRead` lists their
+ * directories, which needs ZooKeeper 3.6. Another process sends the HTTP requests, one at a time on
  * each connection: 500 in a round on 1 connection, or 5,000 on 64. Each round has a new client, whose first 256 new
  * directories each need their own commit. Its time includes `close()`, which deletes the unused directories. Commits are
  * counted from the servers' zxids, so no other client may write to the ensemble. They include failed writes and those

@@ -9,6 +9,7 @@ import { setImmediate as nextIteration } from "node:timers/promises";
 import {
   ConnectRequest,
   type MultiOperation,
+  type MultiReadOperation,
   type Operation,
   type OperationName,
   operations,
@@ -177,9 +178,15 @@ async function arrivals(servers: string, base: string, count: number): Promise<o
   return result;
 }
 
+/** Checks the error code that ends a response's header, and its first result, whose type is -1 after a failure. */
+function hasFailed(responses: Buffer, start: number): boolean {
+  return responses.readInt32BE(start + headerBytes - 4) !== 0 || responses.readInt32BE(start + headerBytes) === -1;
+}
+
 /**
- * Makes only the writes of uncontended locks: it knows which directories exist, and lists no contenders. One transaction
- * is in flight at a time, with the writes of all waiting handlers.
+ * Sends only the requests of uncontended locks: it knows which directories exist, and does not decode their listings.
+ * One transaction is in flight at a time, with the writes of all waiting handlers. One request with their listings
+ * follows it in the same round trip.
  */
 async function openLockSession(server: string, base: string): Promise<LockSession> {
   const observer = await clientOf(server, 0);
@@ -187,13 +194,16 @@ async function openLockSession(server: string, base: string): Promise<LockSessio
   const existing = new Set((await observer.children(base)).map((name) => `${base}/${name}`));
   const { ask } = await session(server, 0);
   const pending: MultiOperation[] = [];
+  const listings: MultiReadOperation[] = [];
   let committed = Promise.resolve();
   const flush = async (): Promise<void> => {
     await nextIteration();
-    const response = await ask(request({ op: "multi", operations: pending.splice(0) }), 1);
-    // The header ends with an error code, and each result of a failed transaction has the type -1.
-    if (response.readInt32BE(headerBytes - 4) !== 0 || response.readInt32BE(headerBytes) === -1)
-      throw new Error(`a transaction below ${base} failed`);
+    const requests = [request({ op: "multi", operations: pending.splice(0) })];
+    if (listings.length > 0) requests.push(request({ op: "multiRead", operations: listings.splice(0) }));
+    const responses = await ask(Buffer.concat(requests), requests.length);
+    if (hasFailed(responses, 0)) throw new Error(`a transaction below ${base} failed`);
+    if (requests.length > 1 && hasFailed(responses, 4 + responses.readInt32BE(0)))
+      throw new Error(`a listing below ${base} failed`);
   };
   const commit = (writes: readonly MultiOperation[]): Promise<void> => {
     if (pending.length === 0) committed = committed.then(flush);
@@ -206,6 +216,7 @@ async function openLockSession(server: string, base: string): Promise<LockSessio
       const name = `${path}/_c_${randomUUID()}-lock-`;
       const creates: MultiOperation[] = [{ op: "create", path: name, data, acl: everybody, flags: 1 }];
       if (!existing.has(path)) creates.unshift({ op: "createContainer", path, data: null, acl: everybody, flags: 4 });
+      listings.push({ op: "getChildren", path, watch: false });
       await commit(creates);
       await callback();
       await commit(creates.toReversed().map((create) => ({ op: "delete", path: create.path, version: -1 })));
