@@ -116,6 +116,11 @@ test("the upgrade guide has at most 2,800 words", () => {
   expect(countAllWords(readFileSync("docs/reference/upgrading.md", "utf8"))).toBeLessThanOrEqual(2_800);
 });
 
+test("CONTRIBUTING.md has at most 1,000 words, as wc counts them", () => {
+  const words = readFileSync("CONTRIBUTING.md", "utf8").trim().split(/\s+/).length;
+  expect(words, "move details to a README next to their code").toBeLessThanOrEqual(1_000);
+});
+
 test("sections() returns the links in list items, and ignores those in prose", () => {
   const index = [
     "## Listed",

@@ -9,7 +9,7 @@ import { type CaseResult, type Injection, runCase } from "./support/run-case.ts"
 import type { Scenario } from "./support/scenario.ts";
 import { allFaults, lateWrites, type VariantName, variants } from "./support/variants.ts";
 
-/** Runs each scenario once for every fault at every request that it sends. test/README.md describes the variables. */
+/** Runs each scenario once for every fault at every request that it sends. README.md describes the variables. */
 
 const extent = process.env["SWEEP"];
 const [onlyScenario, onlyVariant, onlyFault, onlyRequest] = process.env["SWEEP_CASE"]?.split("/") ?? [];
