@@ -1,5 +1,7 @@
 import { backoffMs } from "../retry/backoff.ts";
 import type { RandomSource } from "../runtime/random.ts";
+import type { Attempt } from "./attempt.ts";
+import { failoverMs } from "./heartbeat.ts";
 import type { Candidate, ServerList } from "./server-list.ts";
 
 /** The timing of one reconnect, derived from the time available. */
@@ -29,26 +31,39 @@ export function paceOf(remainingMs: number, addresses: number): Pace {
   };
 }
 
+/** The facts that the pace and the burst depend on. They change during a reconnect. */
+export interface Conditions {
+  readonly remainingMs: number;
+  /** The number of addresses of all servers. */
+  readonly addresses: number;
+  readonly isResumable: boolean;
+}
+
 /**
- * The moments at which three quick attempts end. An unresponsive address may be a load balancer with one silent server,
- * and then each new connection is another chance to reach a healthy one. It may also be a slow server, so the burst
- * normally takes less than 200 ms, and never more than half of the remaining time.
+ * Up to three quick attempts, at most once in a reconnect. An unresponsive address may be a load balancer with one silent
+ * server, and then each new connection is another chance to reach a healthy one.
  *
- * @param latencyMs the lowest latency so far; no shorter attempt can succeed
+ * - `waiting`: a slow server looks like a silent one, so an attempt first gets `afterMs` to respond
+ * - `started`: each of the `moments` supersedes the attempts that started before it
  */
-export function burstOf(now: number, remainingMs: number, latencyMs: number): number[] {
-  const turnMs = Math.max(Math.min(60, remainingMs / 20), 1.25 * latencyMs);
+type Burst =
+  | { readonly state: "waiting"; readonly afterMs: number }
+  | { readonly state: "started"; readonly moments: readonly number[] };
+
+/** An ensemble has at least three servers, so fewer addresses may be those of load balancers. */
+const mayBurst = ({ isResumable, addresses }: Conditions): boolean => isResumable && addresses < 3;
+
+/**
+ * The moments at which the attempts of a burst end. The server may be merely slow, so the burst normally takes less
+ * than 200 ms, and never more than half of the remaining time.
+ */
+function burstEnds(now: number, remainingMs: number, bestLatencyMs: number): number[] {
+  const turnMs = Math.max(Math.min(60, remainingMs / 20), 1.25 * bestLatencyMs);
   return [turnMs, 2 * turnMs, 3 * turnMs].filter((ms) => ms <= remainingMs / 2).map((ms) => now + ms);
 }
 
-/** The facts about the current attempts that the next step depends on. */
-export interface AttemptStatus {
-  /** Whether an attempt has an open stream and is waiting to send its ConnectRequest. */
-  readonly isReady: boolean;
-  /** The `performance.now()` at which the next ConnectRequest may be sent; -Infinity if none is outstanding. */
-  readonly turnEndsAt: number;
-  isInFlight(candidate: Candidate): boolean;
-}
+/** The facts about an attempt that the plan reads. */
+export type AttemptStatus = Pick<Attempt, "stage" | "startedAt" | "since" | "latencyMs" | "isAt">;
 
 export type Step =
   | { readonly name: "request" }
@@ -57,18 +72,28 @@ export type Step =
 
 /**
  * Decides the next step of a reconnect: request the session from a server, connect to another server, or wait. It uses
- * no sockets or timers, and the caller passes in the time. The plan outlives a single reconnect, so that a server that
- * drops the connection right away counts as one more failure in its round.
+ * no sockets or timers: the caller passes in the time and the attempts. The plan outlives a single reconnect, so that a
+ * server that drops the connection right away counts as one more failure in its round.
  */
 export class ReconnectPlan {
   readonly #servers: ServerList;
   readonly #random: RandomSource;
+
+  // Reset by each reconnect.
   #pace: Pace = paceOf(0, 1);
-  #scheduledRounds: readonly number[] = [];
   #sessionTimeoutMs = 0;
+  #burst: Burst = { state: "waiting", afterMs: 0 };
+  /** When the burst next needs a new round, regardless of the backoff. */
+  #forcedRoundAt = Number.POSITIVE_INFINITY;
+  /** The number of servers that did not respond within their turn. */
+  #unresponsive = 0;
+
+  // Kept across reconnects.
   #nextConnectAt = Number.NEGATIVE_INFINITY;
   #isRoundOver = false;
   #failedRounds = 0;
+  /** The lowest latency of a server that has opened or resumed the session. No shorter turn can succeed. */
+  #bestLatencyMs: number | undefined;
 
   constructor(servers: ServerList, random: RandomSource) {
     this.#servers = servers;
@@ -80,32 +105,41 @@ export class ReconnectPlan {
   }
 
   /** Starts a reconnect. The session timeout limits the backoff between rounds. */
-  begin(now: number, pace: Pace, sessionTimeoutMs: number): void {
-    this.#pace = pace;
-    this.#scheduledRounds = [];
+  begin(now: number, conditions: Conditions, sessionTimeoutMs: number): void {
+    this.#pace = paceOf(conditions.remainingMs, conditions.addresses);
     this.#sessionTimeoutMs = sessionTimeoutMs;
+    this.#unresponsive = 0;
     if (!this.#isRoundOver) this.#nextConnectAt = now;
-  }
-
-  /** Starts a round at each of these moments, regardless of the backoff. */
-  scheduleRounds(moments: readonly number[]): void {
-    this.#scheduledRounds = moments;
+    // When time is short, a burst that waited for the backoff would leave too little of it to a slow server.
+    const isShort = mayBurst(conditions) && conditions.remainingMs <= failoverMs;
+    this.#burst = { state: "waiting", afterMs: isShort ? 0.3 * conditions.remainingMs : this.#pace.duplicateAfterMs };
+    // The extra milliseconds let the first attempt start.
+    this.#forcedRoundAt = isShort ? now + this.#burst.afterMs + 10 : Number.POSITIVE_INFINITY;
   }
 
   /** How long a lookup may delay the use of cached addresses. */
   lookupMs(now: number): number {
-    return Math.min(this.#pace.staggerMs, ...this.#scheduledRounds.map((at) => Math.max(0, at - now) / 4));
+    return Math.min(this.#pace.staggerMs, Math.max(0, this.#forcedRoundAt - now) / 4);
   }
 
-  next(now: number, status: AttemptStatus): Step {
-    if (this.#scheduledRounds.some((at) => at <= now)) {
-      this.#scheduledRounds = this.#scheduledRounds.filter((at) => at > now);
+  /**
+   * Advances the plan, so the caller must execute the step.
+   *
+   * @param requesting the attempt that sent the latest ConnectRequest
+   */
+  next(now: number, attempts: AttemptStatus[], requesting?: AttemptStatus): Step {
+    if (this.#forcedRoundAt <= now) {
+      this.#forcedRoundAt = this.#burstMomentAfter(now);
       this.#nextConnectAt = now;
       this.#isRoundOver = true;
     }
-    if (status.isReady && status.turnEndsAt <= now) return { name: "request" };
+    const requestAt = this.#nextRequestAt(now, attempts, requesting);
+    if (requestAt <= now) {
+      if (requesting !== undefined && !this.#isSuperseded(now, requesting)) this.#unresponsive++;
+      return { name: "request" };
+    }
     if (this.#nextConnectAt <= now) {
-      const candidate = this.#nextCandidate(status);
+      const candidate = this.#nextCandidate(now, attempts);
       if (candidate !== undefined) {
         this.#nextConnectAt = now + this.#pace.staggerMs;
         return { name: "connect", candidate };
@@ -114,8 +148,29 @@ export class ReconnectPlan {
       this.#failedRounds++;
       this.#nextConnectAt = now + roundBackoffMs(this.#failedRounds, this.#sessionTimeoutMs, this.#random);
     }
-    const connectAt = Math.min(this.#nextConnectAt, ...this.#scheduledRounds);
-    return { name: "wait", untilMs: status.isReady ? Math.min(connectAt, status.turnEndsAt) : connectAt };
+    return { name: "wait", untilMs: Math.min(this.#forcedRoundAt, requestAt, this.#nextConnectAt) };
+  }
+
+  /** Whether an attempt makes another one at `candidate` needless. More streams would only add to a slow server's load. */
+  isInFlight(now: number, attempts: AttemptStatus[], candidate: Candidate): boolean {
+    return attempts.some((attempt) => attempt.isAt(candidate) && !this.#mayDuplicate(now, attempt));
+  }
+
+  /** Call before an attempt starts, which then is the first of the burst. */
+  startBurstIfDue(now: number, conditions: Conditions, attempts: AttemptStatus[], requesting?: AttemptStatus): void {
+    if (this.#burst.state === "started" || !mayBurst(conditions)) return;
+    const waitingSince = requesting?.startedAt ?? Math.min(...attempts.map(({ startedAt }) => startedAt));
+    if (now - waitingSince < this.#burst.afterMs) return;
+    const ends = burstEnds(now, conditions.remainingMs, this.#bestLatencyMs ?? 0);
+    this.#burst = { state: "started", moments: [now, ...ends] };
+    this.#forcedRoundAt = ends[0] ?? Number.POSITIVE_INFINITY;
+    // The attempt after the burst gets a long turn, since the server is then probably slow.
+    this.#unresponsive += 2;
+  }
+
+  /** Call when a server has created or resumed the session. */
+  opened(latencyMs: number): void {
+    this.#bestLatencyMs = Math.min(this.#bestLatencyMs ?? latencyMs, latencyMs);
   }
 
   /** Call when an attempt has failed, so that the next one starts without waiting for the stagger delay. */
@@ -136,12 +191,46 @@ export class ReconnectPlan {
     this.#nextConnectAt = connectAt;
   }
 
-  #nextCandidate({ isInFlight }: AttemptStatus): Candidate | undefined {
+  #nextCandidate(now: number, attempts: AttemptStatus[]): Candidate | undefined {
     if (this.#isRoundOver) this.#servers.startRound();
     this.#isRoundOver = false;
     let candidate = this.#servers.next();
-    while (candidate !== undefined && isInFlight(candidate)) candidate = this.#servers.next();
+    while (candidate !== undefined && this.isInFlight(now, attempts, candidate)) candidate = this.#servers.next();
     return candidate;
+  }
+
+  /** A ConnectRequest needs an open stream, and waits until the previous server's turn is over. */
+  #nextRequestAt(now: number, attempts: AttemptStatus[], requesting?: AttemptStatus): number {
+    if (!attempts.some(({ stage }) => stage === "ready")) return Number.POSITIVE_INFINITY;
+    return requesting === undefined ? now : requesting.since + this.#turnMs(now, requesting);
+  }
+
+  /**
+   * A server with high latency gets a longer turn. Turns double after each round in which no server responded, since
+   * the servers are then probably slow rather than dead.
+   */
+  #turnMs(now: number, attempt: AttemptStatus): number {
+    if (attempt.stage === "requested" && this.#isSuperseded(now, attempt)) return 2 * attempt.latencyMs;
+    const rounds = Math.floor(this.#unresponsive / Math.max(1, this.#servers.all.length));
+    return Math.max(this.#pace.turnMs, 3 * attempt.latencyMs) * 2 ** Math.min(rounds, 10);
+  }
+
+  #mayDuplicate(now: number, attempt: AttemptStatus): boolean {
+    if (attempt.stage === "resolving" || attempt.stage === "ready") return false;
+    // After a burst, a SYN without a response is retried sooner. That interrupts no handshake.
+    const isSynAfterBurst = this.#burst.state === "started" && attempt.stage === "connecting";
+    const afterMs = isSynAfterBurst ? this.#pace.staggerMs : this.#pace.duplicateAfterMs;
+    return now - attempt.startedAt >= afterMs || this.#isSuperseded(now, attempt);
+  }
+
+  /** Whether the burst has ended the attempt's time. */
+  #isSuperseded(now: number, { startedAt }: AttemptStatus): boolean {
+    return this.#burstMomentAfter(startedAt) <= now;
+  }
+
+  #burstMomentAfter(time: number): number {
+    const moments = this.#burst.state === "started" ? this.#burst.moments : [];
+    return moments.find((at) => at > time) ?? Number.POSITIVE_INFINITY;
   }
 }
 

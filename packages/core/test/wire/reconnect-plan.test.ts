@@ -6,12 +6,14 @@ import { ServerList } from "../../src/wire/server-list.ts";
 import { steadyRandom } from "./support/open-session.ts";
 
 const servers = ["a", "b", "c"].map((host) => ({ host, port: 2181 }));
-const noAttempts: AttemptStatus = { isReady: false, turnEndsAt: Number.NEGATIVE_INFINITY, isInFlight: () => false };
-const pace = { staggerMs: 100, turnMs: 200, duplicateAfterMs: 1_000 };
+const noAttempts: AttemptStatus[] = [];
+const ready: AttemptStatus = { stage: "ready", startedAt: 0, since: 0, latencyMs: 0, isAt: () => false };
+/** Results in a stagger delay of 100 ms, and turns of 200 ms. */
+const conditions = { remainingMs: 1_200, addresses: 3, isResumable: false };
 
 function begin(): ReconnectPlan {
   const plan = new ReconnectPlan(new ServerList(servers, steadyRandom), steadyRandom);
-  plan.begin(0, pace, 60_000);
+  plan.begin(0, conditions, 60_000);
   return plan;
 }
 
@@ -54,7 +56,7 @@ describe("ReconnectPlan", () => {
   it("ends the backoff early when a slow DNS lookup returns addresses", () => {
     const list = new ServerList(servers.slice(0, 1), steadyRandom);
     const plan = new ReconnectPlan(list, steadyRandom);
-    plan.begin(0, pace, 60_000);
+    plan.begin(0, conditions, 60_000);
     expect([0, 100].map((now) => describeStep(plan.next(now, noAttempts)))).toEqual(["call a", "wait until 126"]);
     list.setAddresses(servers[0] as ServerAddress, ["10.0.0.1"]);
     plan.serversAdded(110);
@@ -63,16 +65,17 @@ describe("ReconnectPlan", () => {
 
   it("skips servers that already have an attempt in flight", () => {
     const plan = begin();
-    const status = { ...noAttempts, isInFlight: ({ server }: { server: { host: string } }) => server.host !== "c" };
+    const status: AttemptStatus[] = [{ ...ready, stage: "connecting", isAt: ({ server }) => server.host !== "c" }];
     expect(describeStep(plan.next(0, status))).toBe("call c");
   });
 
   it("allows only one ConnectRequest until that server's turn is over", () => {
     const plan = begin();
-    expect(describeStep(plan.next(0, { ...noAttempts, isReady: true }))).toBe("request");
+    expect(describeStep(plan.next(0, [ready]))).toBe("request");
     plan.next(0, noAttempts);
-    const asked = { ...noAttempts, isReady: true, turnEndsAt: 70 };
-    expect([0, 69, 70].map((now) => describeStep(plan.next(now, asked)))).toEqual([
+    const requesting: AttemptStatus = { ...ready, stage: "requested", startedAt: -130, since: -130 };
+    const asked = [requesting, ready];
+    expect([0, 69, 70].map((now) => describeStep(plan.next(now, asked, requesting)))).toEqual([
       "wait until 70",
       "wait until 70",
       "request",
