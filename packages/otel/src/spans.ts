@@ -2,7 +2,7 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { tracingChannel } from "node:diagnostics_channel";
 import { type Context, context, type Span, SpanKind, SpanStatusCode, type Tracer, trace } from "@opentelemetry/api";
 import type { WaitTrace } from "@quorate/core";
-import { isError, withoutQuery } from "@quorate/core/internal";
+import { isError, redactUrls } from "@quorate/core/internal";
 import { errorType, operationAttributes } from "./attributes.ts";
 import { attributeSharedWork, linksOf } from "./callers.ts";
 import { listen, subscribeToActions } from "./channels.ts";
@@ -73,7 +73,7 @@ export function recordSpans(tracer: Tracer, { requireParentSpan }: SpanOptions):
     (message) => {
       const parent = parentContext();
       if (requireParentSpan && trace.getSpan(parent) === undefined) return undefined;
-      const path = typeof message.path === "string" ? withoutQuery(message.path) : undefined;
+      const path = typeof message.path === "string" ? redactUrls(message.path) : undefined;
       const attributes = { ...operationAttributes(message, undefined), "quorate.znode.path": path };
       return tracer.startSpan(message.op, { kind: SpanKind.CLIENT, attributes, links: linksOf(parent) }, parent);
     },

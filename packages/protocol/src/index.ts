@@ -11,7 +11,8 @@ export {
   watchEventTypes,
   Xid,
 } from "./codes.ts";
-export { EncodingError, ProtocolError, QuorateError, type QuorateErrorDetails, withoutQuery } from "./errors.ts";
+export * from "./deprecated.ts";
+export { EncodingError, ProtocolError, QuorateError, type QuorateErrorDetails, redactUrls } from "./errors.ts";
 export { defaultMaxFrameBytes, FrameDecoder } from "./frame-decoder.ts";
 export type { Codec, Fields, RecordCodec, VectorCodec } from "./jute.ts";
 export { Reader, Writer } from "./jute.ts";
