@@ -1,3 +1,4 @@
+import { ConfigWatcher } from "@quorate/config";
 import { type Client, connect } from "@quorate/core";
 import { Group } from "@quorate/liveness";
 import { Semaphore } from "@quorate/lock";
@@ -31,8 +32,10 @@ describe.skipIf(!hasChromium)("quorate ui", () => {
     await server[Symbol.asyncDispose]();
   });
 
-  async function show(path = "/app", chroot = ""): Promise<QuorateProcess> {
-    serving = new QuorateProcess(["ui", "--no-open", "--path", path], { connect: server.connectString + chroot });
+  async function show(path = "/app", chroot = "", ...flags: string[]): Promise<QuorateProcess> {
+    serving = new QuorateProcess(["ui", "--no-open", "--path", path, ...flags], {
+      connect: server.connectString + chroot,
+    });
     await serving.waitForOutput(/^http:.*$/m);
     await page.goto(serving.stdout.trim());
     return serving;
@@ -102,7 +105,7 @@ describe.skipIf(!hasChromium)("quorate ui", () => {
   });
 
   test("counts text as a configuration, but not a semaphore's limit", async () => {
-    for (const limit of [8, 2 ** 31 - 1]) {
+    for (const limit of [8, 2 ** 24 - 1]) {
       const shared = { path: `/app/config/limit-${limit}`, initial: 1 };
       await new Semaphore(client, "/exports", { limit: shared }).setLimit(limit);
     }
@@ -129,6 +132,55 @@ describe.skipIf(!hasChromium)("quorate ui", () => {
     );
     await client.delete("/app/api/z");
     await page.getByRole("heading", { name: "Services without instances" }).waitFor();
+  });
+
+  test("counts omitted readers as holders, and says that the filter skips them", async () => {
+    await createMany(510, "/app/lock/a__READ__");
+    await createMany(1, "/app/lock/a__WRIT__");
+    await show();
+    expect.soft((await page.locator("#lock").innerText()).match(/and \d+ more/g)).toEqual(["and 504 more"]);
+    await page.getByRole("searchbox").fill("absent");
+    expect(await page.locator(".nothing").innerText()).toContain("first 500");
+    await client.close();
+    await expectTexts(".nothing", ["No matches."]);
+  });
+
+  test("says that the history is inexact after an outage", async () => {
+    await show();
+    await page.getByRole("link", { name: "Over time" }).click();
+    expect(await page.getByText("recorded since").innerText()).toContain("disconnected");
+  });
+
+  test("offers no editor for a binary limit with a history", async () => {
+    await using config = await ConfigWatcher.open(client, "/app/limit", { history: 5, default: 0 });
+    await config.set(1000);
+    await client.set("/app/limit", Uint8Array.of(0, 0, 0, 8));
+    await show("/app", "", "--allow-changes");
+    await page.getByRole("navigation", { name: "Views" }).getByText("Configuration").click();
+    await page.locator(".versions button").first().waitFor();
+    expect(await page.getByRole("button", { name: "Edit…" }).count()).toBe(0);
+  });
+
+  test.for([1, 510])(
+    "warns in an open dialog once the other enabled instance leaves, with %i drained",
+    async (count) => {
+      await createMany(count, "/app/api/drained", () => drainedEntry("host"));
+      for (const host of ["a", "z"])
+        await client.create(`/app/api/${host}`, drainedEntry(host).replace("false", "true"));
+      await show("/app", "", "--allow-changes");
+      await page.getByRole("button", { name: "Drain…" }).first().click();
+      expect(await page.getByRole("dialog").innerText()).not.toContain("last enabled instance");
+      await client.delete("/app/api/z");
+      await expectTexts(".tile .number", ["1 server", `${count + 1} instances`]);
+      expect(await page.getByRole("dialog").innerText()).toContain("last enabled instance");
+    },
+  );
+
+  test("names the chroot in a confirmation dialog", async () => {
+    await createMany(1, "/staging/api/a", () => drainedEntry("host"));
+    await show("/", "/staging", "--allow-changes");
+    await page.getByRole("button", { name: "Enable…" }).click();
+    expect(await page.getByRole("dialog").innerText()).toContain("chroot /staging");
   });
 
   test("sorts instances by address", async () => {

@@ -4,7 +4,7 @@ import { useEffect, useRef } from "preact/hooks";
 import type { Change } from "../view.ts";
 import { isStale } from "./feed.ts";
 import { ConflictError, describeFailedChange, server } from "./server.ts";
-import { allowChanges } from "./state.ts";
+import { allowChanges, chroot } from "./state.ts";
 
 /** A change and the text of its confirmation dialog. */
 export interface Confirmation {
@@ -134,6 +134,7 @@ function Dialog({ about }: { readonly about: Confirmation }): JSX.Element {
   return (
     <dialog ref={dialog} aria-labelledby="question" onClose={onClose}>
       <h2 id="question">{title}</h2>
+      {chroot.value !== "" && <p class="path">chroot {chroot.value}</p>}
       <p>{text}</p>
       {details}
       {failure.value !== undefined && (

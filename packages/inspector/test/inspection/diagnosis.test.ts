@@ -540,6 +540,16 @@ describe("the problems of an inspection", () => {
   });
 });
 
+test.for([-60, 60])("updates() corrects loadedMs once a write shows a clock offset of %i minutes", async (offset) => {
+  const reader = new Reader(await Inspection.open(client, { signal: stop.signal }));
+  await eventually(() => reader.last?.complete === true);
+  const localMs = Number(reader.last?.loadedMs);
+  moveServerClock(offset * minute);
+  await contend();
+  await eventually(() => reader.holds.length > 0);
+  expect((Number(reader.last?.loadedMs) - localMs) / minute).toBeCloseTo(offset, -1);
+});
+
 test("the page reports an unknown znode among a queue's items from its creation until its deletion", async () => {
   await new Queue(app, "/jobs").put(1, { delayMs: 60 * minute });
   const reader = new Reader(await Inspection.open(client, { signal: stop.signal }));

@@ -1,4 +1,6 @@
+import { unknownStat } from "@quorate/core/internal";
 import { expect, test } from "vitest";
+import { cachedData } from "../../../src/inspection/cached-data.ts";
 import { Items } from "../../../src/inspection/items.ts";
 import { FakeTree } from "./tree.ts";
 
@@ -75,6 +77,26 @@ test("Items recognizes the znodes of kazoo", () => {
     "queue /locking": { ready: 1, claimed: [{ id: "consumer", item: "entry-100-0000000001" }] },
   });
   expect(Object.keys(found)).toHaveLength(4);
+});
+
+test("Items takes four bytes below config for a counter only if the first is 0", () => {
+  const found = itemsIn({
+    "/config/limit": { data: Uint8Array.of(0, 0, 0, 8) },
+    "/config/latin": { data: Buffer.from("Köln", "latin1") },
+    "/config/packed": { data: Uint8Array.of(0x81, 0xa1, 0x6e, 0) },
+  });
+  expect(Object.keys(found).toSorted()).toEqual([
+    "config /config/latin",
+    "config /config/packed",
+    "counter /config/limit",
+  ]);
+});
+
+test.for([0, 20_000])("Items recognizes an instance by its uriSpec, with a payload of %i bytes", (bytes) => {
+  const uriSpec = { parts: [{ value: "http://orders", variable: false }] };
+  const entry = { name: "orders", id: "i1", registrationTimeUTC: 0, uriSpec, payload: "x".repeat(bytes) };
+  const data = cachedData({ path: "/orders/i1", data: Buffer.from(JSON.stringify(entry)), stat: unknownStat }) ?? "";
+  expect(Object.keys(itemsIn({ "/orders/i1": { data, session: 7n } }))).toEqual(["service /orders"]);
 });
 
 test("Items ignores malformed znodes, or omits their invalid parts", () => {

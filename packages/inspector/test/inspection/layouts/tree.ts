@@ -3,7 +3,7 @@ import { joinPath, unknownStat } from "@quorate/core/internal";
 import type { ZnodeTree } from "../../../src/inspection/layouts/layout.ts";
 
 interface Given {
-  readonly data?: string;
+  readonly data?: string | Uint8Array;
   /** The session of an ephemeral znode. */
   readonly session?: bigint;
   readonly czxid?: bigint;
