@@ -11,11 +11,11 @@ interface Revision {
 /** How the wait of a `set()` ends. It is `cancelled` if the keeper ends or the caller's signal aborts. */
 type SetOutcome = "written" | "skipped" | "cancelled" | Error;
 
-/** The data that a kept node should have, and the `set()` calls that wait for it. Does no I/O. */
+/** The data that a kept node should have, whether a write is due, and the `set()` calls that wait for it. Does no I/O. */
 export class DesiredData {
   #latest: Revision;
   #accepted: Data;
-  #settledNumber = 0;
+  #isWriteDue = false;
   /** The waiting calls, with their revision numbers in ascending order. */
   readonly #waiters = new Map<(outcome: SetOutcome) => void, number>();
 
@@ -33,8 +33,8 @@ export class DesiredData {
     return this.#accepted;
   }
 
-  get isPending(): boolean {
-    return this.#latest.number > this.#settledNumber;
+  get isWriteDue(): boolean {
+    return this.#isWriteDue;
   }
 
   /** The waiting calls, for `onBehalfOf()`. */
@@ -44,6 +44,15 @@ export class DesiredData {
 
   set(data: Data): void {
     this.#latest = { number: this.#latest.number + 1, data };
+    this.#isWriteDue = true;
+  }
+
+  /**
+   * Makes a write due without a `set()`: for the TTL, or because the znode may hold other data. It adds no revision, so
+   * a write in flight satisfies it.
+   */
+  touch(): void {
+    this.#isWriteDue = true;
   }
 
   /** Waits for the outcome of the latest revision, so call it right after `set()`. */
@@ -65,7 +74,7 @@ export class DesiredData {
     if (outcome === "written") this.#accepted = revision.data;
     const isRejected = typeof outcome !== "string";
     if (isRejected && revision === this.#latest) this.#latest = { ...revision, data: this.#accepted };
-    this.#settledNumber = revision.number;
+    this.#isWriteDue = this.#latest.number > revision.number;
     for (const [settle, number] of this.#waiters) {
       if (number > revision.number) break;
       settle(outcome);

@@ -78,11 +78,6 @@ export function creationOf(path: string, data: Data, options: KeepOptions): Crea
   return { path, mode, ttlMs, options: created };
 }
 
-/** Whether the node is removed when its session ends. */
-export function isSessionBound({ mode }: Creation): boolean {
-  return mode === "ephemeral" || mode === "ephemeral-sequential";
-}
-
 /**
  * Whether the node exists, as far as this process knows.
  *
