@@ -1,6 +1,6 @@
 import { ErrorCode } from "@quorate/protocol";
 import { beforeEach, describe, expect, it, vi } from "vitest";
-import { rejection } from "../../../../test/support/fake/turns.ts";
+import { flushMicrotasks, rejection } from "../../../../test/support/fake/turns.ts";
 import { Mutex } from "../../src/index.ts";
 import { serveUntil } from "../support/calls.ts";
 import { mutexOf } from "../support/contender.ts";
@@ -129,6 +129,18 @@ describe("with lockDelayMs, after a holder has lost the lock", () => {
     await lose();
     expect(await stateOf(acquiring, lockDelayMs - 1)).toBe("pending");
     (await served(acquiring, 100)).assertHeld();
+  });
+
+  it("acquire() keeps waiting after five expiries that each delete its znode during the delay", async () => {
+    const acquiring = mutex.acquire();
+    for (let count = 0; count < 5; count++) {
+      await stateOf(acquiring, 500);
+      Object.assign(a.session, { lastRequest: "delete" });
+      tree.delete(holderPath());
+      await flushMicrotasks();
+      await a.loseSession();
+    }
+    expect(await stateOf(acquiring)).toBe("pending");
   });
 });
 
