@@ -5,9 +5,14 @@
  */
 import { hostname } from "node:os";
 
+let host: string | undefined;
+
+/** `hostname()` is a system call, and an application may construct a lock for each request. */
+export const cachedHostname = (): string => (host ??= hostname());
+
 /** `pid@host`, for locks, queues and double barriers. */
 export function defaultContenderId(): string {
-  return `${process.pid}@${hostname()}`;
+  return `${process.pid}@${cachedHostname()}`;
 }
 
 /** `host:pid`, for elections, schedules and shards. */
