@@ -42,6 +42,7 @@ const scenarios = [
   { name: "set, 100 at a time", command: "set", count: 700, inFlight: 100 },
   { name: "lock, 1 at a time", command: "lock", count: 15, inFlight: 1 },
   { name: "100 locks at a time", command: "lock", count: 100, inFlight: 100 },
+  { name: "lock with 500 nested calls", command: "nest", count: 1, inFlight: 1 },
   { name: "counter, 1 at a time", command: "count", count: 20, inFlight: 1 },
 ];
 

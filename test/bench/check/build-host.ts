@@ -34,6 +34,13 @@ await serveCommands({
     const locks = Array.from({ length: 100 }, (_, index) => new Mutex(client, `${base}/lock-${index}`));
     return async (index) => (await locks[index % locks.length]?.acquire())?.release();
   }),
+  nest: scenario((client, base) => {
+    const mutex = new Mutex(client, `${base}/reentrant`, { reentrant: true });
+    return () =>
+      mutex.run(async () => {
+        for (let call = 0; call < 500; call++) await mutex.run(() => {});
+      });
+  }),
   count: scenario((client, base) => {
     const counter = new AtomicCounter(client, `${base}/counter`);
     return () => counter.increment();
