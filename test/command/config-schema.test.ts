@@ -1,15 +1,15 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { useServer } from "../support/use-server.ts";
+import { zookeeperForFile } from "../support/zookeeper.ts";
 import { quorate } from "./support/quorate.ts";
 
 let connect: string;
 let directory: string;
 
-useServer((scene) => {
-  ({ directory } = scene);
-  ({ connect } = scene.options);
+zookeeperForFile(async (zookeeper) => {
+  directory = await zookeeper.temporaryDirectory();
+  connect = zookeeper.server.connectString;
 });
 
 const schema = `{ "~standard": { validate: (value) => value.on ? { value } : { issues: [{ message: "required", path: ["on"] }] } } }`;

@@ -8,16 +8,21 @@ import { eventually } from "../support/eventually.ts";
 import { refusingPort } from "../support/network/refusing-port.ts";
 import { RunningProcess } from "../support/process/running-process.ts";
 import { waitForContenders } from "../support/recipes/lock-queue.ts";
-import { useServer } from "../support/use-server.ts";
+import { zookeeperForFile } from "../support/zookeeper.ts";
 import { QuorateProcess, quorate } from "./support/quorate.ts";
 
 let server: EmbeddedServer;
 let options: { readonly connect: string };
 let directory: string;
 
-useServer((scene) => {
-  ({ server, options, directory } = scene);
-});
+zookeeperForFile(
+  async (zookeeper) => {
+    server = zookeeper.server;
+    options = { connect: zookeeper.server.connectString };
+    directory = await zookeeper.temporaryDirectory();
+  },
+  { checkLeaks: false },
+);
 
 beforeAll(async () => {
   await writeFile(join(directory, "not-executable"), "#!/bin/sh\n", { mode: 0o600 });

@@ -5,15 +5,16 @@ import { Queue } from "@quorate/sync";
 import { beforeAll, expect, test } from "vitest";
 import { skipWithout } from "../support/process/platform.ts";
 import { RunningProcess } from "../support/process/running-process.ts";
-import { useServer } from "../support/use-server.ts";
+import { zookeeperForFile } from "../support/zookeeper.ts";
 
 let options: { readonly connect: string };
 let directory: string;
 const value = { filler: "x".repeat(30_000) };
 const isRoot = process.getuid?.() === 0;
 
-useServer((scene) => {
-  ({ options, directory } = scene);
+zookeeperForFile(async (zookeeper) => {
+  options = { connect: zookeeper.server.connectString };
+  directory = await zookeeper.temporaryDirectory();
 });
 
 beforeAll(async () => {

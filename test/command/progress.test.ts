@@ -6,7 +6,7 @@ import type { EmbeddedServer } from "@quorate/testing";
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
 import { isInstalled } from "../../scripts/environment/packages.mjs";
 import { RunningProcess } from "../support/process/running-process.ts";
-import { useServer } from "../support/use-server.ts";
+import { zookeeperForFile } from "../support/zookeeper.ts";
 import { QuorateProcess, quorate } from "./support/quorate.ts";
 
 let server: EmbeddedServer;
@@ -14,9 +14,14 @@ let client: Client;
 let options: { readonly connect: string };
 let directory: string;
 
-useServer((scene) => {
-  ({ server, options, directory } = scene);
-});
+zookeeperForFile(
+  async (zookeeper) => {
+    server = zookeeper.server;
+    options = { connect: zookeeper.server.connectString };
+    directory = await zookeeper.temporaryDirectory();
+  },
+  { checkLeaks: false },
+);
 
 /** Makes every request take longer than a second. */
 const delayMs = 1300;

@@ -4,14 +4,17 @@ import type { EmbeddedServer } from "@quorate/testing";
 import { describe, expect, inject, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
 import { ownPath } from "../support/servers/own-path.ts";
-import { useServer } from "../support/use-server.ts";
+import { zookeeperForFile } from "../support/zookeeper.ts";
 import { QuorateProcess, quorate } from "./support/quorate.ts";
 
 let server: EmbeddedServer;
 
-useServer((scene) => {
-  ({ server } = scene);
-});
+zookeeperForFile(
+  (zookeeper) => {
+    server = zookeeper.server;
+  },
+  { checkLeaks: false },
+);
 
 /** Runs on the embedded server, or on a real ensemble. */
 async function withQueue(

@@ -10,15 +10,19 @@ import { expect, inject, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
 import { contendersAt, waitForContenders } from "../support/recipes/lock-queue.ts";
 import { ownPath } from "../support/servers/own-path.ts";
-import { useServer } from "../support/use-server.ts";
+import { zookeeperForFile } from "../support/zookeeper.ts";
 import { called, calledJson, QuorateProcess, quorate } from "./support/quorate.ts";
 
 let server: EmbeddedServer;
 let options: { readonly connect: string };
 
-useServer((scene) => {
-  ({ server, options } = scene);
-});
+zookeeperForFile(
+  (zookeeper) => {
+    server = zookeeper.server;
+    options = { connect: zookeeper.server.connectString };
+  },
+  { checkLeaks: false },
+);
 
 const showToken = ["sh", "-c", 'echo "$QUORATE_PATH $QUORATE_FENCING_TOKEN"'];
 

@@ -7,15 +7,17 @@ import { isInstalled } from "../../scripts/environment/packages.mjs";
 import { eventually } from "../support/eventually.ts";
 import { RunningProcess } from "../support/process/running-process.ts";
 import { ownPath } from "../support/servers/own-path.ts";
-import { useServer } from "../support/use-server.ts";
+import { zookeeperForFile } from "../support/zookeeper.ts";
 import { QuorateProcess, quorate } from "./support/quorate.ts";
 
 let server: EmbeddedServer;
 let options: { readonly connect: string };
 let directory: string;
 
-useServer((scene) => {
-  ({ server, options, directory } = scene);
+zookeeperForFile(async (zookeeper) => {
+  server = zookeeper.server;
+  options = { connect: zookeeper.server.connectString };
+  directory = await zookeeper.temporaryDirectory();
 });
 
 const lines = (...all: readonly string[]): string => all.map((line) => `${line}\n`).join("");

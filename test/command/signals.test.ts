@@ -10,14 +10,17 @@ import { eventually } from "../support/eventually.ts";
 import { platformHas } from "../support/process/platform.ts";
 import { RunningProcess } from "../support/process/running-process.ts";
 import { contendersAt } from "../support/recipes/lock-queue.ts";
-import { useServer } from "../support/use-server.ts";
+import { zookeeperForFile } from "../support/zookeeper.ts";
 import { bin, called, QuorateProcess } from "./support/quorate.ts";
 
 let options: { readonly connect: string; readonly cwd: string };
 
-useServer((scene) => {
-  options = { ...scene.options, cwd: scene.directory };
-});
+zookeeperForFile(
+  async (zookeeper) => {
+    options = { connect: zookeeper.server.connectString, cwd: await zookeeper.temporaryDirectory() };
+  },
+  { checkLeaks: false },
+);
 
 const waiting = "waiting for the rest of the command's process group";
 

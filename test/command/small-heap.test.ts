@@ -1,12 +1,14 @@
 /** The command, the inspector and the readers of queues and shared values, each in a process with a heap of 256 MB. */
+
 import { truncate, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { type Client, connect } from "@quorate/core";
 import { Queue } from "@quorate/sync";
+import type { EmbeddedServer } from "@quorate/testing";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { RunningProcess } from "../support/process/running-process.ts";
-import { type ServerScene, useServer } from "../support/use-server.ts";
+import { zookeeperForFile } from "../support/zookeeper.ts";
 import { type QuorateOptions, QuorateProcess, quorate } from "./support/quorate.ts";
 
 const env = { NODE_OPTIONS: "--max-old-space-size=256" };
@@ -14,17 +16,19 @@ const sizeLimit = "exceeds the decoded size limit";
 const arrays = `[${"[],".repeat(5_500_000)}[]]`;
 const bomb = gzipSync(arrays);
 
-let scene: ServerScene;
+let server: EmbeddedServer;
+let directory: string;
 let options: QuorateOptions;
 let client: Client;
 
-useServer((arranged) => {
-  scene = arranged;
-  options = { ...arranged.options, env };
+zookeeperForFile(async (zookeeper) => {
+  server = zookeeper.server;
+  directory = await zookeeper.temporaryDirectory();
+  options = { connect: zookeeper.server.connectString, env };
 });
 
 beforeAll(async () => {
-  client = await connect(scene.server.connectString, { sessionTimeoutMs: 40_000 });
+  client = await connect(server.connectString, { sessionTimeoutMs: 40_000 });
 });
 
 afterAll(() => client.close());
@@ -45,7 +49,7 @@ test.each([
 });
 
 test("config set and import stop reading a file of 1 GB at the limit", async () => {
-  const file = join(scene.directory, "huge");
+  const file = join(directory, "huge");
   await writeFile(file, "");
   await truncate(file, 1_000_000_000);
   for (const args of [["config", "set", "/rejected", "--file"], ["import"]]) {
@@ -107,7 +111,7 @@ test("SharedValue and Queue reject oversized data, and the queue delivers the ne
     console.log((await new Queue(client, "/queue").take()).value);
     await client.close();
   `;
-  const args = ["--input-type=module", "-e", program, scene.server.connectString];
+  const args = ["--input-type=module", "-e", program, server.connectString];
   const { status, stdout } = await new RunningProcess(process.execPath, args, { env }).result;
   expect([status, ...stdout.trim().split("\n")]).toEqual([0, expect.stringContaining(sizeLimit), "next"]);
 });

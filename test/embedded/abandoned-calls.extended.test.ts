@@ -18,8 +18,10 @@ import {
 } from "@quorate/sync";
 import { EmbeddedServer } from "@quorate/testing";
 import { describe, expect, test } from "vitest";
+import { testLogger } from "../support/logger.ts";
+import { sleep } from "../support/sleep.ts";
 import { describeOperation, Link, type Request } from "../sweep/support/link.ts";
-import { inVirtualTime, sleep } from "../sweep/support/virtual-time.ts";
+import { inVirtualTime } from "../sweep/support/virtual-time.ts";
 
 type Call = (options: { readonly signal: AbortSignal }) => Promise<unknown>;
 
@@ -178,7 +180,7 @@ async function onServer<T>(run: (setup: Setup) => Promise<T>): Promise<T> {
   const play = async (): Promise<void> => {
     server = await EmbeddedServer.start({ listen: false });
     const link = new Link(server.transport, nothing);
-    const logger = { debug: nothing, info: nothing, warn: nothing, error: nothing };
+    const logger = testLogger({});
     await using other = await connect(server.connectString, { driver: wireDriver({ transport: server.transport }) });
     await using client = await connect(server.connectString, { driver: wireDriver({ transport: link }), logger });
     result = await run({ server, link, client, other });

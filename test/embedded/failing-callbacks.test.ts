@@ -4,22 +4,21 @@ import { EphemeralNode } from "@quorate/liveness";
 import { Mutex } from "@quorate/lock";
 import { Queue } from "@quorate/sync";
 import { EmbeddedServer } from "@quorate/testing";
-import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from "vitest";
+import { afterEach, describe, expect, test, vi } from "vitest";
 import { eventually } from "../support/eventually.ts";
+import { zookeeperForFile } from "../support/zookeeper.ts";
 
 let server: EmbeddedServer;
 const clients: Client[] = [];
 const failure = new Error("from a callback");
 
-beforeAll(async () => {
-  server = await EmbeddedServer.start();
+zookeeperForFile((zookeeper) => {
+  server = zookeeper.server;
 });
 
 afterEach(async () => {
   await Promise.all(clients.splice(0).map((client) => client.close()));
 });
-
-afterAll(() => server.close());
 
 async function open(options: { readonly logger?: Logger; readonly random?: RandomSource } = {}): Promise<Client> {
   const client = await connect(server.connectString, options);

@@ -6,14 +6,14 @@ import type { EmbeddedServer } from "@quorate/testing";
 import { beforeEach, describe, expect, test } from "vitest";
 import * as z from "zod";
 import { failureOf } from "../support/failures.ts";
-import { ownServer } from "../support/own-server.ts";
+import { zookeeperForTest } from "../support/zookeeper.ts";
 
 let server: EmbeddedServer;
 let client: Client;
 
 // The tests compare all znodes, and a queue deletes its marker 200 ms after a put. So they cannot share a server.
 beforeEach(async () => {
-  const own = await ownServer();
+  const own = await zookeeperForTest();
   [server, client] = [own.server, await own.open({ logger: false })];
 });
 

@@ -6,7 +6,7 @@ import { Mutex, Semaphore } from "@quorate/lock";
 import { ServiceRegistry } from "@quorate/registry";
 import { AtomicCounter, IdGenerator, SharedValue } from "@quorate/sync";
 import { describe, expect, test } from "vitest";
-import { ownServer } from "../support/own-server.ts";
+import { zookeeperForTest } from "../support/zookeeper.ts";
 
 type Use = (client: Client, path: string) => Promise<unknown>;
 
@@ -28,7 +28,7 @@ const recipes: Record<string, Use> = {
 
 /** Writes twice to /orders while the recipe is in use. Then the recipe stops, and the server reaps its containers. */
 async function writeBeside(recipe: Use, recipePath: string, write: Use) {
-  const { server, open, warnings } = await ownServer();
+  const { server, open, warnings } = await zookeeperForTest();
   const [holder, writer] = [await open(), await open()];
   await recipe(holder, recipePath);
   await write(writer, "/orders");
@@ -75,7 +75,7 @@ describe.for<[string, Use]>([
 });
 
 test.for(["before", "after"] as const)("a first write warns once if the connection breaks %s it", async (when) => {
-  const { server, open, warnings } = await ownServer();
+  const { server, open, warnings } = await zookeeperForTest();
   const client = await open();
   await new Mutex(client, "/orders/lock").acquire();
   server.failNext({ op: "setData", when });

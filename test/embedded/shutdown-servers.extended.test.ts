@@ -14,6 +14,7 @@ import { Hono } from "hono";
 import { streamSSE } from "hono/streaming";
 import Koa from "koa";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import { testLogger } from "../support/logger.ts";
 import { certificateFor } from "../support/security/certificates.ts";
 
 // shutdown.test.ts checks the deadlines in virtual time.
@@ -28,7 +29,7 @@ beforeEach(async () => {
   zookeeper = await EmbeddedServer.start();
   logs = [];
   const log = (message: string): void => void (message.includes("shutdown") && logs.push(message));
-  client = await connect(zookeeper.connectString, { logger: { debug() {}, info() {}, warn: log, error: log } });
+  client = await connect(zookeeper.connectString, { logger: testLogger({ warn: log, error: log }) });
 });
 
 afterEach(async () => {

@@ -5,8 +5,10 @@ import { ServiceRegistry } from "@quorate/registry";
 import { Queue } from "@quorate/sync";
 import { EmbeddedServer } from "@quorate/testing";
 import { describe, expect, test, vi } from "vitest";
+import { testLogger } from "../support/logger.ts";
+import { sleep } from "../support/sleep.ts";
 import { Link } from "../sweep/support/link.ts";
-import { inVirtualTime, poll, sleep } from "../sweep/support/virtual-time.ts";
+import { inVirtualTime, poll } from "../sweep/support/virtual-time.ts";
 
 // shutdown-servers.extended.test.ts has the tests with real HTTP servers.
 
@@ -61,7 +63,7 @@ function virtual(body: (context: Context) => Promise<void>): () => Promise<void>
     const link = new Link(server.transport, () => {});
     const logs: string[] = [];
     const log = (message: string): void => void (message.includes("shutdown") && logs.push(message));
-    const logger = { debug() {}, info() {}, warn: log, error: log };
+    const logger = testLogger({ warn: log, error: log });
     const client = await connect(server.connectString, { driver: wireDriver({ transport: link }), logger });
     const other = await connect(server.connectString, { driver: wireDriver({ transport: server.transport }) });
     const steps: string[] = [];

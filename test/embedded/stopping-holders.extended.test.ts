@@ -13,7 +13,9 @@ import { type Shard, Shards } from "@quorate/shards";
 import { Queue } from "@quorate/sync";
 import { EmbeddedServer } from "@quorate/testing";
 import { describe, expect, test } from "vitest";
-import { inVirtualTime, poll, sleep } from "../sweep/support/virtual-time.ts";
+import { testLogger } from "../support/logger.ts";
+import { sleep } from "../support/sleep.ts";
+import { inVirtualTime, poll } from "../sweep/support/virtual-time.ts";
 
 type Held = Pick<Lease, "signal" | "assertHeld" | "transaction">;
 type Work = (held: Held) => Promise<unknown>;
@@ -116,7 +118,7 @@ function virtual(body: (context: Context) => Promise<void>): () => Promise<void>
   const play = async (): Promise<void> => {
     server = await EmbeddedServer.start({ listen: false });
     const warnings: string[] = [];
-    const logger = { debug() {}, info() {}, warn: (message: string) => void warnings.push(message), error() {} };
+    const logger = testLogger({ warn: (message: string) => void warnings.push(message) });
     const options = { driver: wireDriver({ transport: server.transport }), logger };
     const clients: Client[] = [];
     const add = (client: Client): Client => (clients.push(client), client);

@@ -18,24 +18,20 @@ import {
   WorkerId,
 } from "@quorate/sync";
 import { EmbeddedServer, FaultProxy, LocalCluster, TestZooKeeper, ZooKeeperEnsemble } from "@quorate/testing";
-import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, test } from "vitest";
 import { captureWarnings } from "../support/process/process-warnings.ts";
+import { zookeeperForFile } from "../support/zookeeper.ts";
 
 let server: EmbeddedServer;
 let client: Client;
 
-beforeAll(async () => {
-  server = await EmbeddedServer.start();
-  client = await connect(server.connectString);
+zookeeperForFile(async (zookeeper) => {
+  server = zookeeper.server;
+  client = await zookeeper.open();
 });
 
 beforeEach(() => {
   captureWarnings(/QUORATE_STRIPED_LOCK/);
-});
-
-afterAll(async () => {
-  await client.close();
-  await server.close();
 });
 
 const path = "/a";

@@ -1,27 +1,23 @@
 import { inspect } from "node:util";
 import { ConfigWatcher } from "@quorate/config";
-import { type Client, connect } from "@quorate/core";
+import { type Client } from "@quorate/core";
 import { ServiceRegistry } from "@quorate/registry";
 import { Queue, SharedValue } from "@quorate/sync";
 import { EmbeddedServer } from "@quorate/testing";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { failureOf } from "../support/failures.ts";
+import { zookeeperForFile } from "../support/zookeeper.ts";
 
 let server: EmbeddedServer;
 let client: Client;
 let config: ConfigWatcher;
 
-beforeAll(async () => {
-  server = await EmbeddedServer.start();
-  client = await connect(server.connectString);
+zookeeperForFile(async (zookeeper) => {
+  server = zookeeper.server;
+  client = await zookeeper.open();
   await client.create("/config", '{"order":{}}');
   await client.create("/value", "{}");
   config = await ConfigWatcher.open(client, "/config");
-});
-
-afterAll(async () => {
-  await client.close();
-  await server.close();
 });
 
 const fail = (): never => {

@@ -3,6 +3,7 @@ import type { MemberMode, ZooKeeperEnsemble } from "@quorate/testing";
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
 import { failureOf } from "../support/failures.ts";
+import { testLogger } from "../support/logger.ts";
 import { provider, startEnsemble } from "../support/servers/ensembles.ts";
 import { ownPath } from "../support/servers/own-path.ts";
 
@@ -171,7 +172,7 @@ test.runIf(inContainers)("followEnsemble ignores members whose addresses the cli
   const debug = (message: string): void => {
     if (message.includes("is not reachable from this client")) unusable.push(message);
   };
-  const logger = { debug, info() {}, warn() {}, error() {} };
+  const logger = testLogger({ debug });
   const options = { followEnsemble: true, sessionTimeoutMs: 4_000, connectTimeoutMs: 10_000, logger };
   await using client = await connect(ensemble.connectString, options);
   await eventually(() => unusable.length === servers.size);

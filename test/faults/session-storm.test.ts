@@ -4,6 +4,7 @@ import type { ZooKeeperEnsemble } from "@quorate/testing";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
 import { startEnsemble } from "../support/servers/ensembles.ts";
+import { sleep } from "../support/sleep.ts";
 import { Routes } from "./support/routes.ts";
 import { Seeded } from "./support/seeded.ts";
 import { idOf, liveSessions, membersServing, treeAt } from "./support/server-view.ts";
@@ -22,10 +23,6 @@ afterAll(async () => {
   await ensemble?.close();
 });
 
-function pause(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, ms));
-}
-
 /** The faults for the clients' connections and for the members. Each one heals itself before it resolves. */
 function faults(clients: readonly StormClient[], random: Seeded): readonly (() => Promise<void>)[] {
   const anyClient = (): StormClient => random.pick(clients);
@@ -43,7 +40,7 @@ function faults(clients: readonly StormClient[], random: Seeded): readonly (() =
       const { routes, client } = await eventually(() => clients.find(({ isHolding }) => isHolding));
       routes.mode = "blackhole";
       await eventually(() => client.state === "lost");
-      await pause(random.between(0, 1_500));
+      await sleep(random.between(0, 1_500));
       routes.mode = "pass";
     },
     async () => anyClient().routes.cut(),
@@ -51,19 +48,19 @@ function faults(clients: readonly StormClient[], random: Seeded): readonly (() =
       const { routes } = anyClient();
       routes.mode = "refuse";
       routes.cut();
-      await pause(random.between(50, 800));
+      await sleep(random.between(50, 800));
       routes.mode = "pass";
     },
     async () => {
       const { routes } = anyClient();
       routes.mode = "blackhole";
-      await pause(random.between(200, 2_500));
+      await sleep(random.between(200, 2_500));
       routes.mode = "pass";
     },
     async () => {
       const proxy = anyClient().routes.to(anyMember());
       proxy.delayMs = random.between(20, 300);
-      await pause(random.between(200, 800));
+      await sleep(random.between(200, 800));
       proxy.delayMs = 0;
     },
     async () => {
@@ -76,13 +73,13 @@ function faults(clients: readonly StormClient[], random: Seeded): readonly (() =
     async () => {
       const member = await memberInTurn();
       await ensemble.kill(member);
-      await pause(random.between(0, 500));
+      await sleep(random.between(0, 500));
       await ensemble.start(member);
     },
     async () => {
       const member = await memberInTurn();
       await ensemble.pause(member);
-      await pause(random.between(200, 1_500));
+      await sleep(random.between(200, 1_500));
       await ensemble.resume(member);
     },
   ];
@@ -114,7 +111,7 @@ test(`counters, reads and locks stay consistent through ${rounds} rounds of faul
     for (let round = 0; round < rounds; round++) {
       // Run each fault at least once.
       await (possible[round] ?? random.pick(possible))();
-      await pause(random.between(0, 300));
+      await sleep(random.between(0, 300));
     }
     await ensemble.ready();
     storm.isOver = true;

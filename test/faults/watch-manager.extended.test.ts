@@ -5,6 +5,7 @@ import { ServiceRegistry } from "@quorate/registry";
 import { Queue } from "@quorate/sync";
 import { describe, expect, test, vi } from "vitest";
 import { eventually } from "../support/eventually.ts";
+import { testLogger } from "../support/logger.ts";
 import { startEnsemble } from "../support/servers/ensembles.ts";
 import { homeOfRelease } from "../support/servers/releases.ts";
 
@@ -37,7 +38,7 @@ describe.skipIf(zookeeperHome === undefined)("on a server with WatchManagerOptim
   test("views open, and follow changes", async () => {
     await using ensemble = await startEnsemble({ nodes: 1, zookeeperHome, systemProperties: { [property]: manager } });
     const warn = vi.fn<(message: string) => void>();
-    await using client = await connect(ensemble.connectString, { logger: { debug() {}, info() {}, warn, error() {} } });
+    await using client = await connect(ensemble.connectString, { logger: testLogger({ warn }) });
     const expectLive = await openViews(client);
     await expectLive();
     expect(warn.mock.calls.filter(([message]) => message.includes("rejects persistent watches"))).toHaveLength(1);

@@ -1,10 +1,10 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { Mutex, ReadWriteLock, Semaphore } from "@quorate/lock";
 import { expect, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
 import { queued, waitForContenders } from "../support/recipes/lock-queue.ts";
 import { addStalledWaiter } from "../support/recipes/lock-shortcuts.ts";
 import { ownPath } from "../support/servers/own-path.ts";
+import { sleep } from "../support/sleep.ts";
 import { startCurator } from "./support/java.ts";
 import { usePair } from "./support/pair.ts";
 import { describePeer } from "./support/servers.ts";

@@ -2,8 +2,9 @@ import { join } from "node:path";
 import { ConfigTree, ConfigWatcher } from "@quorate/config";
 import { creatorAcl, openAcl } from "@quorate/core";
 import { expect, test } from "vitest";
-import { temporaryDirectory } from "../../packages/config/test/support/servers.ts";
+import { temporaryDirectory } from "../../packages/config/test/support/temporary-directory.ts";
 import { eventually } from "../support/eventually.ts";
+import { testLogger } from "../support/logger.ts";
 import { identities } from "./support/identities.ts";
 
 const scene = identities();
@@ -12,9 +13,8 @@ const open = { acl: openAcl };
 /** A logger that collects the warnings about unreadable znodes. */
 function warnings() {
   const messages: string[] = [];
-  const ignore = (): void => {};
   const warn = (message: string): void => void (message.includes("no read permission") && messages.push(message));
-  return { messages, logger: { debug: ignore, info: ignore, warn, error: ignore } };
+  return { messages, logger: testLogger({ warn }) };
 }
 
 test("ConfigWatcher keeps its last value, becomes stale and warns once while it has no read permission", async () => {

@@ -11,6 +11,7 @@ import { call } from "../../packages/quorate/test/support/call.ts";
 import { hasKerberos } from "../../scripts/environment/kerberos.mjs";
 import { eventually } from "../support/eventually.ts";
 import { failureOf } from "../support/failures.ts";
+import { testLogger } from "../support/logger.ts";
 import { refusingPort } from "../support/network/refusing-port.ts";
 import { type Environment, KerberosRealm } from "../support/security/kerberos-realm.ts";
 import { startEnsemble } from "../support/servers/ensembles.ts";
@@ -36,7 +37,7 @@ describe.skipIf(!hasKerberos())("Kerberos, with a real KDC and three servers tha
   let logged: string[] = [];
 
   const record = (message: string, details?: object): void => void logged.push(`${message} ${JSON.stringify(details)}`);
-  const logger: Logger = { debug() {}, info: record, warn: record, error: record };
+  const logger: Logger = testLogger({ info: record, warn: record, error: record });
 
   beforeAll(async () => {
     realm = await KerberosRealm.start({

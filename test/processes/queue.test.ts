@@ -2,7 +2,6 @@ import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { execPath } from "node:process";
-import { setTimeout as pause } from "node:timers/promises";
 import { type Client, connect } from "@quorate/core";
 import { Queue } from "@quorate/sync";
 import type { ZooKeeperEnsemble } from "@quorate/testing";
@@ -11,6 +10,7 @@ import { eventually } from "../support/eventually.ts";
 import { bundled } from "../support/process/bundled.ts";
 import { RunningProcess } from "../support/process/running-process.ts";
 import { faultFree, startEnsemble } from "../support/servers/ensembles.ts";
+import { sleep } from "../support/sleep.ts";
 import type { JournalEntry } from "./queue-worker.ts";
 
 const producers = 4;
@@ -64,7 +64,7 @@ class Worker {
   async freezeIfHolding(): Promise<number | undefined> {
     this.process.kill("SIGSTOP");
     // The process may keep running on another core until the signal is delivered.
-    await pause(10);
+    await sleep(10);
     const last = (await this.entries()).at(-1);
     if (last?.kind === "processing" && !(await isAcked(last.value))) return last.value;
     this.process.kill("SIGCONT");
@@ -110,7 +110,7 @@ test("every item is processed at least once and acked exactly once while consume
         running[round] = startConsumer();
       } else {
         frozen.set(hit, victim);
-        thaws.push(pause(8_000).then(() => victim.process.kill("SIGCONT")));
+        thaws.push(sleep(8_000).then(() => victim.process.kill("SIGCONT")));
       }
     }
     await Promise.all(thaws);

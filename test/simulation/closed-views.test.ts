@@ -3,6 +3,7 @@ import { type Client, connect } from "@quorate/core";
 import { ServiceRegistry } from "@quorate/registry";
 import { simulate, type World } from "@quorate/testing/simulation";
 import { expect, test } from "vitest";
+import { testLogger } from "../support/logger.ts";
 
 async function openViews(client: Client) {
   await client.create("/flags", "{}");
@@ -23,7 +24,7 @@ async function warningsOf(scenario: (views: Views, world: World) => Promise<void
   await simulate({ seed: 1 }, async (world) => {
     const { connectString } = world.ensemble();
     await world.run("5s");
-    const client = await connect(connectString, { logger: { debug() {}, info() {}, warn, error: warn } });
+    const client = await connect(connectString, { logger: testLogger({ warn, error: warn }) });
     await scenario(await openViews(client), world);
   });
   return warnings;

@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { type Client, connect, type Driver, openAcl, Permission, wireDriver } from "@quorate/core";
 import { LeaderLatch } from "@quorate/leader";
 import { Mutex, ReadWriteLock, Semaphore } from "@quorate/lock";
@@ -6,6 +5,7 @@ import type { Operation } from "@quorate/protocol";
 import { Barrier } from "@quorate/sync";
 import { simulate } from "@quorate/testing/simulation";
 import { expect, test } from "vitest";
+import { sleep } from "../support/sleep.ts";
 
 const many = 200;
 const ignore = (): void => {};

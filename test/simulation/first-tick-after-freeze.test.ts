@@ -8,9 +8,9 @@ import { ServiceRegistry } from "@quorate/registry";
 import { AtomicCounter, Barrier, IdGenerator, Queue, SharedValue } from "@quorate/sync";
 import { simulate } from "@quorate/testing/simulation";
 import { describe, expect, test } from "vitest";
+import { sleep } from "../support/sleep.ts";
 
 const frozenMs = 30_000;
-const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
 describe.each(["pause", "suspend"] as const)("in the first tick after %s()", (fault) => {
   /** Runs `main` in a process. Its `freeze()` resolves before the client has handled any timer or I/O. */

@@ -20,7 +20,8 @@ import {
 } from "@quorate/sync";
 import { simulate } from "@quorate/testing/simulation";
 import { expect, test } from "vitest";
-import { injectStall, sleep } from "./support/stall.ts";
+import { sleep } from "../support/sleep.ts";
+import { injectStall } from "./support/stall.ts";
 
 /** Starts a loop, and resolves with the recipe and the lease of its first callback, which never ends. */
 function running<Recipe>(

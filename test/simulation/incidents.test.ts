@@ -7,9 +7,10 @@ import { ServiceRegistry } from "@quorate/registry";
 import { Shards } from "@quorate/shards";
 import { simulate } from "@quorate/testing/simulation";
 import { describe, expect, it } from "vitest";
+import { testLogger } from "../support/logger.ts";
+import { sleep } from "../support/sleep.ts";
 import { distantTransport } from "./support/distant-transport.ts";
 
-const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 const distant = (roundTripMs: number): ConnectOptions => ({
   driver: wireDriver({ transport: distantTransport(roundTripMs) }),
 });
@@ -18,7 +19,7 @@ const distant = (roundTripMs: number): ConnectOptions => ({
 function logging(lines: string[]): ConnectOptions {
   const warn = (message: string, { reason }: { readonly reason?: Error } = {}): void =>
     void lines.push(reason === undefined ? message : `${message}: ${reason.message}`);
-  return { logger: { debug() {}, info() {}, warn, error: warn } };
+  return { logger: testLogger({ warn, error: warn }) };
 }
 
 describe("delete() with recursive", () => {

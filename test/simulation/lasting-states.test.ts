@@ -5,6 +5,7 @@ import { EphemeralNode, Group } from "@quorate/liveness";
 import { ServiceRegistry } from "@quorate/registry";
 import { simulate, type World } from "@quorate/testing/simulation";
 import { describe, expect, test } from "vitest";
+import { testLogger } from "../support/logger.ts";
 import { TrafficMeter } from "../support/network/traffic-meter.ts";
 
 const directory = "/services/orders";
@@ -28,7 +29,7 @@ function play(entries: number, scenario: (scene: Scene) => Promise<void>, versio
     const warnings: unknown[] = [];
     const warn = (_: string, details?: object): void =>
       void warnings.push((details as { error?: { code?: string } } | undefined)?.error?.code);
-    const client = await meter.connect(connectString, { logger: { debug() {}, info() {}, warn, error: warn } });
+    const client = await meter.connect(connectString, { logger: testLogger({ warn, error: warn }) });
     await admin.create(directory, null, { parents: true });
     await Promise.all(Array.from({ length: entries }, (_, index) => admin.create(`${directory}/entry-${index}`, "{}")));
     await scenario({ world, admin, client, meter, warnings });

@@ -3,8 +3,9 @@ import { type Client, connect, type Lease, QuorateError, type SuspendedPolicy } 
 import { Mutex } from "@quorate/lock";
 import { simulate, type World } from "@quorate/testing/simulation";
 import { describe, expect, test } from "vitest";
+import { sleep } from "../support/sleep.ts";
 import { type Contender, type Held, type LeaseRecipe, leaseRecipes } from "./support/lease-recipes.ts";
-import { injectStall, isSurvivable, type Stall, sleep, stalls } from "./support/stall.ts";
+import { injectStall, isSurvivable, type Stall, stalls } from "./support/stall.ts";
 
 /** How a callback checks its lease. After a loss it returns false, or throws `LEASE_LOST`. */
 type Check = (lease: Held, client: Client, contender: Contender) => unknown;

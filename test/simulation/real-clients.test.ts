@@ -5,8 +5,7 @@ import { Mutex } from "@quorate/lock";
 import { EmbeddedServer } from "@quorate/testing";
 import { simulate, type World } from "@quorate/testing/simulation";
 import { expect, onTestFinished, test, vi } from "vitest";
-
-const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
+import { sleep } from "../support/sleep.ts";
 
 /** Everything that two contenders observe with seed 7. `finish` runs inside the simulation afterwards. */
 async function history(finish: (world: World) => unknown = () => {}): Promise<string> {

@@ -1,6 +1,7 @@
 import { type Client, connect, type SaslMechanism } from "@quorate/core";
 import { simulate, type World } from "@quorate/testing/simulation";
 import { describe, expect, test } from "vitest";
+import { testLogger } from "../support/logger.ts";
 
 interface Scene {
   readonly world: World;
@@ -32,7 +33,7 @@ function play(scenario: (scene: Scene) => Promise<void>): Promise<unknown> {
     };
     const error = (message: string, details?: { error?: unknown }): void =>
       void errors.push(`${message}: ${String(details?.error)}`);
-    const logger = { debug() {}, info() {}, warn() {}, error };
+    const logger = testLogger({ error });
     const open = (): Promise<Client> =>
       connect(ensemble.connectString, { auth: { scheme: "sasl", mechanism }, logger, sessionTimeoutMs: 30_000 });
     const hosts = ensemble.connectString.split(",").map((server) => server.replace(/:.*/, ""));
@@ -107,7 +108,7 @@ describe("with a password", () => {
     const saslUsers = { service: "pw" };
     const { connectString } = world.ensemble({ members, saslUsers });
     const warnings: string[] = [];
-    const logger = { debug() {}, info() {}, warn: (line: string) => void warnings.push(line), error() {} };
+    const logger = testLogger({ warn: (line: string) => void warnings.push(line) });
     const auth = { scheme: "sasl", username: "service", password: "pw" } as const;
     return {
       saslUsers,

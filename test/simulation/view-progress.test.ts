@@ -5,7 +5,8 @@ import { ServiceRegistry } from "@quorate/registry";
 import { simulate } from "@quorate/testing/simulation";
 import { describe, expect, test } from "vitest";
 import type { SimulatedWorld } from "../../packages/testing/src/simulation/world.ts";
-import { injectStall, sleep, stalls } from "./support/stall.ts";
+import { sleep } from "../support/sleep.ts";
+import { injectStall, stalls } from "./support/stall.ts";
 import { eventually } from "./support/storm.ts";
 
 /** Whether a view is stale, and whether it shows the effect of `change()`. */

@@ -5,11 +5,11 @@ import { MultiLock, Mutex, ReadWriteLock, Semaphore } from "@quorate/lock";
 import { simulate } from "@quorate/testing/simulation";
 import { describe, expect, it } from "vitest";
 import { addStalledWaiter, lockNewKeys } from "../support/recipes/lock-shortcuts.ts";
+import { sleep } from "../support/sleep.ts";
 import { distantTransport } from "./support/distant-transport.ts";
 import { runs } from "./support/runs.ts";
 
 const roundTripMs = 40;
-const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
 async function setUp(connectString: string) {
   const near = await connect(connectString);

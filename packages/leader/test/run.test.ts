@@ -3,12 +3,12 @@ import { ErrorCode } from "@quorate/protocol";
 import { beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import { serveCall, serveUntilIdle } from "../../../test/support/fake/consume.ts";
 import { flushMicrotasks, rejection, trackSettled } from "../../../test/support/fake/turns.ts";
-import { silentLogger } from "../../core/src/diagnostics/logger.ts";
+import { testLogger } from "../../../test/support/logger.ts";
 import { clientForEach } from "../../core/test/support/client-for-each.ts";
 import { type CallOptions, LeaderLatch, type Term } from "../src/index.ts";
 
 const warnings: string[] = [];
-const opened = clientForEach({ logger: { ...silentLogger, warn: (message: string) => void warnings.push(message) } });
+const opened = clientForEach({ logger: testLogger({ warn: (message: string) => void warnings.push(message) }) });
 let latch: LeaderLatch;
 let stop: AbortController;
 

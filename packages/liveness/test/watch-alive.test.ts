@@ -4,11 +4,12 @@ import { ErrorCode } from "@quorate/protocol";
 import { beforeEach, describe, expect, it, vi } from "vitest";
 import { type Consumer, consume } from "../../../test/support/fake/consume.ts";
 import type { ZnodeTree } from "../../../test/support/fake/znode-tree.ts";
+import { testLogger } from "../../../test/support/logger.ts";
 import { clientForEach } from "../../core/test/support/client-for-each.ts";
 import { type Liveness, type WatchAliveOptions, watchAlive } from "../src/index.ts";
 
 const warn = vi.fn();
-const opened = clientForEach({ readOnly: true, logger: { debug() {}, info() {}, warn, error: warn } });
+const opened = clientForEach({ readOnly: true, logger: testLogger({ warn, error: warn }) });
 let tree: ZnodeTree;
 
 beforeEach(() => {

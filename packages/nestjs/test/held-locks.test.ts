@@ -1,10 +1,10 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { Injectable } from "@nestjs/common";
 import type { NestApplication } from "@nestjs/core";
 import { Client } from "@quorate/core";
 import { Mutex } from "@quorate/lock";
 import { WithLock } from "@quorate/nestjs";
 import { expect, test } from "vitest";
+import { sleep } from "../../../test/support/sleep.ts";
 import { contenders, logged, quorate, start } from "./support.ts";
 
 const withoutTimeout = () => ({ imports: [quorate({ shutdownTimeoutMs: 3_600_000 })] });

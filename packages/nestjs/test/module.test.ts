@@ -15,6 +15,7 @@ import {
 import { ServiceRegistry } from "@quorate/registry";
 import { EmbeddedServer } from "@quorate/testing";
 import { describe, expect, test, vi } from "vitest";
+import { testLogger } from "../../../test/support/logger.ts";
 import { contenders, eventually, gate, logged, observer, quorate, server, start } from "./support.ts";
 
 @Injectable()
@@ -100,7 +101,7 @@ describe("start-up", () => {
     const frozen = await EmbeddedServer.start();
     try {
       frozen.freeze();
-      const logger = { debug: vi.fn(), info() {}, warn() {}, error() {} };
+      const logger = testLogger({ debug: vi.fn() });
       const imports = [quorate({ servers: frozen.connectString, logger, connectTimeoutMs: 600_000 })];
       await expect(start({ imports, controllers: [Unresolvable] })).rejects.toThrow("Unresolvable");
       await eventually(() => expect(logger.debug).toHaveBeenCalledWith("connection connecting -> closed"));

@@ -5,12 +5,13 @@ import { QuorateModule, RunAsLeader } from "@quorate/nestjs";
 import { EmbeddedServer } from "@quorate/testing";
 import { expect, onTestFinished, test } from "vitest";
 import { eventually } from "../../../test/support/eventually.ts";
+import { testLogger } from "../../../test/support/logger.ts";
 
 test("a @RunAsLeader() method that returns without commit() logs a warning while it still leads", async () => {
   const server = await EmbeddedServer.start();
   onTestFinished(() => server.close());
   const warnings: string[] = [];
-  const logger = { debug() {}, info() {}, warn: (message: string) => void warnings.push(message), error() {} };
+  const logger = testLogger({ warn: (message: string) => void warnings.push(message) });
   class Books {
     relay(term: Term): void {
       term.transaction().create("/relayed");

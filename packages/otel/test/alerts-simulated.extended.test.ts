@@ -4,7 +4,8 @@ import { Mutex, Semaphore } from "@quorate/lock";
 import { ServiceRegistry } from "@quorate/registry";
 import { Queue } from "@quorate/sync";
 import { describe, expect, test } from "vitest";
-import { Fleet, type Pod, sleep } from "./support/fleet.ts";
+import { sleep } from "../../../test/support/sleep.ts";
+import { Fleet, type Pod } from "./support/fleet.ts";
 import { promtool, testRules } from "./support/promtool.ts";
 
 // Real clients, recipes and exporters run in virtual time, and promtool evaluates the shipped rules on their scrapes.

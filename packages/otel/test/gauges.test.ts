@@ -1,36 +1,33 @@
 import { createNoopMeter, type Meter, type ObservableCallback } from "@opentelemetry/api";
 import { PrometheusExporter, PrometheusSerializer } from "@opentelemetry/exporter-prometheus";
 import { MeterProvider } from "@opentelemetry/sdk-metrics";
-import { type Client, connect } from "@quorate/core";
+import { type Client } from "@quorate/core";
 import { ServiceRegistry } from "@quorate/registry";
 import { Schedule } from "@quorate/schedule";
 import { Queue } from "@quorate/sync";
-import { EmbeddedServer } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { eventually } from "../../../test/support/eventually.ts";
+import { zookeeperForTest } from "../../../test/support/zookeeper.ts";
 import { QuorateInstrumentation } from "../src/index.ts";
 import { observeGauge, type Reading } from "../src/observe.ts";
 
-let server: EmbeddedServer;
 let client: Client;
 let instrumentation: QuorateInstrumentation;
 let exporters: [PrometheusExporter, PrometheusExporter];
 
 beforeEach(async () => {
-  server = await EmbeddedServer.start();
+  const zookeeper = await zookeeperForTest({ listen: true });
   exporters = [
     new PrometheusExporter({ preventServerStart: true }),
     new PrometheusExporter({ preventServerStart: true }),
   ];
   instrumentation = new QuorateInstrumentation();
   instrumentation.setMeterProvider(new MeterProvider({ readers: exporters }));
-  client = await connect(server.connectString);
+  client = await zookeeper.open();
 });
 
-afterEach(async () => {
+afterEach(() => {
   instrumentation.disable();
-  await client.close();
-  await server.close();
 });
 
 /** The exported lines whose metric name matches. */

@@ -1,8 +1,9 @@
 import { ConfigWatcher, restoreConfigVersion } from "@quorate/config";
-import { type Client, connect } from "@quorate/core";
+import { type Client } from "@quorate/core";
 import { Queue, SharedValue } from "@quorate/sync";
 import { EmbeddedServer } from "@quorate/testing";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, test } from "vitest";
+import { zookeeperForTest } from "../../../test/support/zookeeper.ts";
 import { Inspection } from "../../inspector/src/inspection/inspection.ts";
 import { call } from "./support/call.ts";
 
@@ -12,14 +13,10 @@ let server: EmbeddedServer;
 let client: Client;
 
 beforeEach(async () => {
-  server = await EmbeddedServer.start();
-  client = await connect(server.connectString);
+  const zookeeper = await zookeeperForTest({ listen: true });
+  server = zookeeper.server;
+  client = await zookeeper.open();
   await client.create(path, "{}");
-});
-
-afterEach(async () => {
-  await client.close();
-  await server.close();
 });
 
 /** Sets the version and the ACL version of these znodes. */

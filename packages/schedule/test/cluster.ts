@@ -1,6 +1,7 @@
 import { type Client, connect } from "@quorate/core";
 import { type SimulatedEnsemble, type SimulatedProcess, simulate, type World } from "@quorate/testing/simulation";
 import { expect, it } from "vitest";
+import { testLogger } from "../../../test/support/logger.ts";
 import { readSchedule, Schedule, type ScheduledRun, type ScheduleOptions } from "../src/index.ts";
 
 export const path = "/schedules/report";
@@ -42,7 +43,7 @@ export class Cluster {
   }
 
   connect(): Promise<Client> {
-    const logger = { debug() {}, info() {}, error() {}, warn: (message: string) => void this.warnings.push(message) };
+    const logger = testLogger({ warn: (message: string) => void this.warnings.push(message) });
     return connect(this.zookeeper.connectString, { logger, sessionTimeoutMs: 20_000 });
   }
 
@@ -82,8 +83,4 @@ export function scenario(title: string, play: (cluster: Cluster, world: World) =
 
 export function range(from: number, to: number, step: number): number[] {
   return Array.from({ length: (to - from) / step + 1 }, (_, index) => from + index * step);
-}
-
-export function sleep(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, ms));
 }

@@ -1,5 +1,6 @@
 import type { Client } from "@quorate/core";
 import { describe, expect } from "vitest";
+import { sleep } from "../../../test/support/sleep.ts";
 import {
   pauseSchedule,
   type RunRecord,
@@ -8,7 +9,7 @@ import {
   Schedule,
   triggerSchedule,
 } from "../src/index.ts";
-import { type Cluster, dayMs, path, scenario, sleep, statePath } from "./cluster.ts";
+import { type Cluster, dayMs, path, scenario, statePath } from "./cluster.ts";
 
 const controlPath = `${path}/control`;
 

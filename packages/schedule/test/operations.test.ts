@@ -1,7 +1,9 @@
-import { type Client, connect } from "@quorate/core";
+import { type Client } from "@quorate/core";
 import { EmbeddedServer } from "@quorate/testing";
-import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { beforeEach, expect, test, vi } from "vitest";
 import { eventually } from "../../../test/support/eventually.ts";
+import { testLogger } from "../../../test/support/logger.ts";
+import { zookeeperForTest } from "../../../test/support/zookeeper.ts";
 import {
   pauseSchedule,
   readSchedule,
@@ -20,14 +22,10 @@ let client: Client;
 let schedule: Schedule;
 
 beforeEach(async () => {
-  server = await EmbeddedServer.start();
-  client = await connect(server.connectString, { logger: { debug() {}, info() {}, warn() {}, error() {} } });
+  const zookeeper = await zookeeperForTest({ listen: true });
+  server = zookeeper.server;
+  client = await zookeeper.open({ logger: testLogger({}) });
   schedule = new Schedule(client, path, rarely);
-});
-
-afterEach(async () => {
-  await client.close();
-  await server.close();
 });
 
 /** Runs the schedule until no trigger is waiting. Resolves with the times of the runs. */

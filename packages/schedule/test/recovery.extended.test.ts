@@ -1,8 +1,9 @@
 import type { SimulatedProcess } from "@quorate/testing/simulation";
 import { describe, expect } from "vitest";
+import { sleep } from "../../../test/support/sleep.ts";
 import { runCoordinator, type ScheduledRun } from "../src/index.ts";
 
-import { Cluster, dayMs, minuteMs, path, range, scenario, sleep, statePath } from "./cluster.ts";
+import { Cluster, dayMs, minuteMs, path, range, scenario, statePath } from "./cluster.ts";
 
 describe("Schedule with a wrong clock", () => {
   for (const offsetMs of [-dayMs, -20 * minuteMs, 20 * minuteMs, dayMs]) {

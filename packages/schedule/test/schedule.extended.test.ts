@@ -2,6 +2,7 @@ import { type Client, connect } from "@quorate/core";
 import { type SimulatedProcess, simulate, type World } from "@quorate/testing/simulation";
 import { describe, expect, expectTypeOf, it, test, vi } from "vitest";
 import { failureOf } from "../../../test/support/failures.ts";
+import { sleep } from "../../../test/support/sleep.ts";
 import { type RunRecord, readSchedule, Schedule, type ScheduledRun, type ScheduleOptions } from "../src/index.ts";
 
 const path = "/schedules/report";
@@ -63,10 +64,6 @@ class Fleet {
 
 function timeOf(at: Date): string {
   return at.toISOString().slice(11, 16);
-}
-
-function sleep(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, ms));
 }
 
 function inFleet(title: string, play: (fleet: Fleet) => Promise<void>): void {

@@ -1,12 +1,12 @@
 import { connect } from "@quorate/core";
 import { EmbeddedServer } from "@quorate/testing";
 import { expect, test } from "vitest";
+import { testLogger } from "../../../test/support/logger.ts";
 import { SharedValue } from "../src/index.ts";
 
 test("SharedValue warns once of a rounded integer, and update() does not write it back", async () => {
   const warnings: string[] = [];
-  const ignore = (): void => {};
-  const logger = { debug: ignore, info: ignore, warn: (text: string) => void warnings.push(text), error: ignore };
+  const logger = testLogger({ warn: (text: string) => void warnings.push(text) });
   await using server = await EmbeddedServer.start();
   await using client = await connect(server.connectString, { logger });
   await client.create("/value", '{"id": 1234567890123456789, "n": 0}');

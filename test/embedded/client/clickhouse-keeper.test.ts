@@ -4,7 +4,7 @@ import { Mutex } from "@quorate/lock";
 import { EmbeddedServer, type KeeperFeatureFlag } from "@quorate/testing";
 import { expect, test } from "vitest";
 import { eventually } from "../../support/eventually.ts";
-import { ownServer } from "../../support/own-server.ts";
+import { zookeeperForTest } from "../../support/zookeeper.ts";
 
 test("acquire() works in the first session on Keeper with converted data", async () => {
   await using server = await EmbeddedServer.start({ keeper: { converted: true } });
@@ -16,7 +16,7 @@ test("acquire() works in the first session on Keeper with converted data", async
 });
 
 test("close() on Keeper leaves no session, although Keeper does not respond to it", async () => {
-  const { server, open } = await ownServer({ keeper: true });
+  const { server, open } = await zookeeperForTest({ keeper: true });
   await (await open()).close();
   // Keeper numbers its sessions consecutively.
   const { session } = await open();
@@ -24,7 +24,7 @@ test("close() on Keeper leaves no session, although Keeper does not respond to i
 });
 
 test("close() opens no session on Keeper while the client is disconnected", async () => {
-  const { server, open } = await ownServer({ keeper: true });
+  const { server, open } = await zookeeperForTest({ keeper: true, checkLeaks: false });
   const client = await open();
   server.readOnly(true);
   server.dropConnections();
@@ -35,7 +35,7 @@ test("close() opens no session on Keeper while the client is disconnected", asyn
 });
 
 test("a client that gives up its in-memory connection to Keeper leaves no session", async () => {
-  const { server, open } = await ownServer({ keeper: true });
+  const { server, open } = await zookeeperForTest({ keeper: true });
   const client = await open({ sessionTimeoutMs: 20_000 });
   const { id } = client.session;
   server.failNext({ op: "setData", when: "after", error: "OPERATION_TIMEOUT" });
@@ -51,13 +51,13 @@ test.each<[KeeperFeatureFlag[], Capability[]]>([
   [["create_with_stats"], ["create2"]],
   [["filtered_list", "check_not_exists", "remove_recursive", "multi_watches", "check_stat", "try_remove"], []],
 ])("Keeper's feature flags %j add the capabilities %j", async (featureFlags, added) => {
-  const { open } = await ownServer({ keeper: { featureFlags } });
+  const { open } = await zookeeperForTest({ keeper: { featureFlags } });
   const always = ["transactions", "create-acl", "get-acl", "null-data", "tls"];
   expect((await open()).capabilities).toEqual(new Set([...always, ...added]));
 });
 
 test("the reads of a multi-read on Keeper fail independently", async () => {
-  const { server, open } = await ownServer({ keeper: true });
+  const { server, open } = await zookeeperForTest({ keeper: true });
   const { session } = await open();
   await session.create("/a/b", "one", { parents: true });
   const requests = (): number => Number(/zk_packets_received\s+(\d+)/.exec(server.fourLetterWord("mntr"))?.[1]);

@@ -1,28 +1,31 @@
 import dns from "node:dns/promises";
 import { connect } from "@quorate/core";
 import { EmbeddedServer, FaultProxy } from "@quorate/testing";
-import { afterAll, afterEach, beforeAll, expect, onTestFinished, test, vi } from "vitest";
+import { afterAll, afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { eventually } from "../../support/eventually.ts";
 import { DnsServer } from "../../support/network/dns-server.ts";
 import { addressOf } from "../../support/network/wire.ts";
+import { zookeeperForFile } from "../../support/zookeeper.ts";
 
 const service = "_zookeeper._tcp.example.com";
 const before = dns.getServers();
 let names: DnsServer;
 let server: EmbeddedServer;
 
-beforeAll(async () => {
-  names = await DnsServer.start();
-  dns.setServers([names.address]);
-  server = await EmbeddedServer.start();
-});
+zookeeperForFile(
+  async (zookeeper) => {
+    names = await DnsServer.start();
+    dns.setServers([names.address]);
+    server = zookeeper.server;
+  },
+  { checkLeaks: false },
+);
 
 afterEach(() => names.services.clear());
 
 afterAll(async () => {
   dns.setServers(before);
   await names[Symbol.asyncDispose]();
-  await server.close();
 });
 
 const named = (connectString: string): string => connectString.replace("127.0.0.1", "localhost");

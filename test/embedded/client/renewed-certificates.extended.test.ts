@@ -7,6 +7,7 @@ import { EmbeddedServer, FaultProxy } from "@quorate/testing";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { eventually } from "../../support/eventually.ts";
 import { failureOf } from "../../support/failures.ts";
+import { testLogger } from "../../support/logger.ts";
 import { refusingPort } from "../../support/network/refusing-port.ts";
 import { type Certificates, makeCertificates } from "../../support/security/certificates.ts";
 
@@ -56,12 +57,9 @@ test("invalid renewed files are logged, and the client keeps using the last vali
   await using server = await serverOf(before);
   await using proxy = await FaultProxy.listen({ target: { host: "127.0.0.1", port: server.port }, parse: false });
   const warnings: { readonly text: unknown; readonly cause: Error }[] = [];
-  const logger = {
-    debug() {},
-    info() {},
+  const logger = testLogger({
     warn: (text: unknown, details: unknown) => void warnings.push({ text, cause: (details as { cause: Error }).cause }),
-    error() {},
-  };
+  });
   await using client = await connect(proxy.connectString, { tls: read, logger, sessionTimeoutMs: 60_000 });
   const { id } = client.session;
   const logged = (): readonly string[] =>

@@ -1,8 +1,8 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { connect } from "@quorate/core";
 import { simulate } from "@quorate/testing/simulation";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { defaultLogger } from "../../../packages/core/src/diagnostics/default-logger.ts";
+import { sleep } from "../../support/sleep.ts";
 
 test("the default logger omits a short disconnect, and reports an outage and its end", async () => {
   const key = Symbol.for("@quorate/default-logger");

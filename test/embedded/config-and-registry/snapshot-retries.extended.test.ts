@@ -9,6 +9,7 @@ import { ServiceRegistry } from "@quorate/registry";
 import { EmbeddedServer } from "@quorate/testing";
 import { expect, onTestFinished, test } from "vitest";
 import { eventually } from "../../support/eventually.ts";
+import { testLogger } from "../../support/logger.ts";
 
 async function temporaryDirectory(): Promise<string> {
   const directory = await mkdtemp(join(tmpdir(), "quorate-snapshots-"));
@@ -33,7 +34,7 @@ test.for(Object.entries(views))(
     const openFailing = async (name: string) => {
       const messages: string[] = [];
       const log = (message: string): void => void messages.push(message);
-      const client = await connect(server.connectString, { logger: { debug() {}, info() {}, warn: log, error: log } });
+      const client = await connect(server.connectString, { logger: testLogger({ warn: log, error: log }) });
       const view = await open(client, join(blocked, name));
       await eventually(() => expect(messages.join()).toContain("cannot be written"));
       return { client, view };

@@ -2,7 +2,7 @@ import { EphemeralNode, Group } from "@quorate/liveness";
 import { decodeInstance, ServiceRegistry } from "@quorate/registry";
 import { describe, expect, test, vi } from "vitest";
 import { eventually } from "../../support/eventually.ts";
-import { ownServer } from "../../support/own-server.ts";
+import { zookeeperForTest } from "../../support/zookeeper.ts";
 
 /** Exceeds the limit only together with the rest of its request. */
 const tooLarge = "x".repeat(1_048_570);
@@ -20,7 +20,7 @@ function outcomesOf(...calls: Promise<void>[]): Promise<string[]> {
 
 describe.each(["a kept node", "a group member"])("set() of %s", (kind) => {
   async function start() {
-    const client = await (await ownServer()).open();
+    const client = await (await zookeeperForTest()).open();
     const node = await (kind === "a kept node"
       ? EphemeralNode.keep(client, "/node", "v0")
       : new Group(client, "/group").join("one", "v0"));
@@ -62,7 +62,7 @@ describe.each(["a kept node", "a group member"])("set() of %s", (kind) => {
 
 describe("registration.update()", () => {
   async function start() {
-    const client = await (await ownServer()).open();
+    const client = await (await zookeeperForTest()).open();
     // A test cannot change the machine's interfaces.
     const local = vi.spyOn(client, "localAddress", "get").mockReturnValue("10.0.0.1");
     const registration = await new ServiceRegistry(client).register({ name: "orders", port: 80 });

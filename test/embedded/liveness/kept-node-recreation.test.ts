@@ -2,10 +2,10 @@ import { openAcl, readAcl } from "@quorate/core";
 import { EphemeralNode } from "@quorate/liveness";
 import { expect, test } from "vitest";
 import { eventually } from "../../support/eventually.ts";
-import { ownServer } from "../../support/own-server.ts";
+import { zookeeperForTest } from "../../support/zookeeper.ts";
 
 test("set() of an unhealthy node rejects oversized data immediately, and keeps an earlier update", async () => {
-  const client = await (await ownServer()).open();
+  const client = await (await zookeeperForTest()).open();
   await using node = await EphemeralNode.keep(client, "/node", "v1", { healthCheck: { check: () => false } });
   await expect(node.set("v2", { timeoutMs: 1 })).rejects.toMatchObject({ code: "TIMEOUT" });
   await expect(node.set("é".repeat(600_000), { timeoutMs: 1 })).rejects.toMatchObject({ code: "TOO_LARGE" });
@@ -13,7 +13,7 @@ test("set() of an unhealthy node rejects oversized data immediately, and keeps a
 });
 
 test("set() of an absent node rejects oversized data, and the node returns with its last data", async () => {
-  const client = await (await ownServer()).open();
+  const client = await (await zookeeperForTest()).open();
   let isHealthy = false;
   const healthCheck = { check: () => isHealthy, intervalMs: 10 };
   await using node = await EphemeralNode.keep(client, "/node", "small", { healthCheck });
@@ -28,7 +28,7 @@ test.each([
   ["is read-only and large", "x".repeat(600_000), readAcl, 0],
   ["has more than half of the request size limit", "x".repeat(600_000), openAcl, 1],
 ])("keep() replaces its predecessor's znode if the node %s", async (_, data, acl, version) => {
-  const { open } = await ownServer();
+  const { open } = await zookeeperForTest();
   const [older, newer] = [await open(), await open()];
   await older.create("/node", "old", { mode: "ephemeral", acl });
   await using node = await EphemeralNode.keep(newer, "/node", data, { acl });

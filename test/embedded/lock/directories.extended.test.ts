@@ -5,14 +5,14 @@ import { type Lock, MultiLock, Mutex, ReadWriteLock, Semaphore } from "@quorate/
 import { EmbeddedServer } from "@quorate/testing";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { checkTree } from "../../../packages/quorate/src/commands/doctor/check-tree.ts";
+import { testLogger } from "../../support/logger.ts";
 
 const max = 2 ** 31 - 1;
 
 async function start(version?: string): Promise<{ server: EmbeddedServer; client: Client; warnings: string[] }> {
   const server = await EmbeddedServer.start(version === undefined ? {} : { version });
   const warnings: string[] = [];
-  const ignore = (): void => {};
-  const logger = { debug: ignore, info: ignore, warn: (text: string) => void warnings.push(text), error: ignore };
+  const logger = testLogger({ warn: (text: string) => void warnings.push(text) });
   const client = await connect(server.connectString, { logger });
   onTestFinished(async () => {
     await client.close();

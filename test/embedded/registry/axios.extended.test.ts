@@ -9,9 +9,10 @@ import axios from "axios";
 import { Agent } from "undici";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { eventually } from "../../support/eventually.ts";
+import { testLogger } from "../../support/logger.ts";
 import { refusingPort } from "../../support/network/refusing-port.ts";
-import { ownServer } from "../../support/own-server.ts";
 import { certificateFor, type KeyPair } from "../../support/security/certificates.ts";
+import { zookeeperForTest } from "../../support/zookeeper.ts";
 
 const address = "127.0.0.1";
 const echo: RequestListener = (request, response) => void request.pipe(response);
@@ -23,10 +24,10 @@ function respondWith(status: number): RequestListener {
 
 /** Starts an instance of `orders` for each listener, and sets up axios as the manual does. One failure ejects. */
 async function start(listeners: readonly RequestListener[], tls?: KeyPair) {
-  const { open } = await ownServer();
+  const { open } = await zookeeperForTest({ checkLeaks: false });
   const ejections: string[] = [];
   const warn = (message: string): void => void (message.includes("ejecting") && ejections.push(message));
-  const registry = new ServiceRegistry(await open({ logger: { debug() {}, info() {}, warn, error() {} } }));
+  const registry = new ServiceRegistry(await open({ logger: testLogger({ warn }) }));
   async function add(listener: RequestListener) {
     const server: http.Server = tls ? https.createServer(tls, listener) : http.createServer(listener);
     await once(server.listen(0, address), "listening");

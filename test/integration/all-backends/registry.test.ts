@@ -5,6 +5,7 @@ import { afterEach, beforeEach, describe, expect, inject, test } from "vitest";
 import { z } from "zod";
 import { eventually } from "../../support/eventually.ts";
 import { failureOf } from "../../support/failures.ts";
+import { testLogger } from "../../support/logger.ts";
 import { holdEventLoop } from "../../support/process/hold-event-loop.ts";
 import { kindsOf, type SeenNode, seenBy } from "../../support/recipes/kept-nodes.ts";
 
@@ -104,7 +105,7 @@ describe("register()", () => {
 
   test("warns about a loopback address unless it was set explicitly", async () => {
     const warnings: string[] = [];
-    const logger = { debug() {}, info() {}, warn: (message: string) => warnings.push(message), error() {} };
+    const logger = testLogger({ warn: (message: string) => warnings.push(message) });
     await using own = await connect(members[0] as string, { logger });
     const logged = new ServiceRegistry(own, { basePath });
     const { address } = (await logged.register({ name: "orders" })).instance;

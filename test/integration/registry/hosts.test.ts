@@ -5,11 +5,12 @@ import { createDispatcher, type ServiceDispatcher } from "@quorate/registry/undi
 import { fetch } from "undici";
 import { afterEach, beforeEach, describe, expect, inject, test } from "vitest";
 import { eventually } from "../../support/eventually.ts";
+import { testLogger } from "../../support/logger.ts";
 import { HttpBackend } from "../../support/network/http-backend.ts";
 
 const { members } = inject("zookeeper");
 const warnings: string[] = [];
-const logger = { debug() {}, info() {}, warn: (message: string) => void warnings.push(message), error() {} };
+const logger = testLogger({ warn: (message: string) => void warnings.push(message) });
 let client: Client;
 let registry: ServiceRegistry;
 let dispatcher: ServiceDispatcher;

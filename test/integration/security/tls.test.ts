@@ -2,6 +2,7 @@ import { ConnectError, type ConnectOptions, connect, type TlsOptions } from "@qu
 import type { ZooKeeperEnsemble } from "@quorate/testing";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { failureOf } from "../../support/failures.ts";
+import { testLogger } from "../../support/logger.ts";
 import { type Certificates, makeCertificates } from "../../support/security/certificates.ts";
 import { startEnsemble } from "../../support/servers/ensembles.ts";
 import { ownPath } from "../../support/servers/own-path.ts";
@@ -30,7 +31,7 @@ const port = (): string => ensemble.secureConnectString.replace(/^.*:/, "");
 /** Returns the error of a `connect()` that is aborted as soon as its first failed attempt is logged. */
 async function connectFailure(servers: string, options: ConnectOptions): Promise<ConnectError> {
   const refusing = new AbortController();
-  const logger = { debug() {}, info() {}, warn: () => refusing.abort(), error() {} };
+  const logger = testLogger({ warn: () => refusing.abort() });
   const error = await failureOf(connect(servers, { ...options, logger, signal: refusing.signal }));
   expect(error).toBeInstanceOf(ConnectError);
   const refused = error as ConnectError;

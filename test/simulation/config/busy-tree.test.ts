@@ -3,6 +3,7 @@ import { type Client, connect } from "@quorate/core";
 import { simulate, type World } from "@quorate/testing/simulation";
 import { describe, expect, it } from "vitest";
 import type { SimulatedWorld } from "../../../packages/testing/src/simulation/world.ts";
+import { testLogger } from "../../support/logger.ts";
 
 /** A tree at `/c`, 80 ms away. `write` gets the number of earlier writes. */
 async function setUpTree(world: World, write: (writer: Client, index: number) => Promise<unknown>) {
@@ -10,7 +11,7 @@ async function setUpTree(world: World, write: (writer: Client, index: number) =>
   const { network, current } = world as SimulatedWorld;
   network.link(current, ensemble.member(1).host).delayMs = 40;
   const warnings: string[] = [];
-  const logger = { debug() {}, info() {}, error() {}, warn: (message: string) => void warnings.push(message) };
+  const logger = testLogger({ warn: (message: string) => void warnings.push(message) });
   const writer = await connect(ensemble.connectString);
   const client = await connect(ensemble.connectString, { logger });
   await writer.create("/c/enabled", "true", { parents: true });

@@ -3,9 +3,8 @@ import { Queue, type QueueItem } from "@quorate/sync";
 import { simulate } from "@quorate/testing/simulation";
 import { expect, test } from "vitest";
 import { setHardQuota } from "../../support/servers/hard-quota.ts";
+import { sleep } from "../../support/sleep.ts";
 import { connected, quick } from "../support/connected.ts";
-
-const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
 async function fullQueue(client: Client, values: readonly string[]): Promise<Queue<string>> {
   const queue = new Queue<string>(client, "/queue");

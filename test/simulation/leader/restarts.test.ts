@@ -2,11 +2,11 @@ import { type Client, connect } from "@quorate/core";
 import { LeaderLatch, type LeaderLatchOptions, type Term } from "@quorate/leader";
 import { simulate, type World } from "@quorate/testing/simulation";
 import { describe, expect, it } from "vitest";
-import { silentLogger } from "../../../packages/core/src/diagnostics/logger.ts";
 import type { SimulatedWorld } from "../../../packages/testing/src/simulation/world.ts";
+import { testLogger } from "../../support/logger.ts";
+import { sleep } from "../../support/sleep.ts";
 import { runs } from "../support/runs.ts";
 
-const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 const failure = new Error("the database is down");
 const fail = (): Promise<never> => Promise.reject(failure);
 const resign = (term: Term): Promise<void> => term.resign();
@@ -17,7 +17,7 @@ function election(world: World) {
   return async (options: LeaderLatchOptions, callback: (term: Term) => unknown, signal?: AbortSignal) => {
     const log: string[] = [];
     const record = (message: string): void => void log.push(message);
-    const client = await connect(connectString, { logger: { ...silentLogger, warn: record, error: record } });
+    const client = await connect(connectString, { logger: testLogger({ warn: record, error: record }) });
     log.length = 0; // the server was still starting
     const latch = new LeaderLatch(client, "/leader", options);
     const terms: { term: Term; at: number }[] = [];

@@ -2,11 +2,11 @@ import { type Client, connect, type Lease, wireDriver } from "@quorate/core";
 import { Mutex, ReadWriteLock } from "@quorate/lock";
 import { simulate, type World } from "@quorate/testing/simulation";
 import { describe, expect, it } from "vitest";
+import { sleep } from "../../support/sleep.ts";
 import { distantTransport } from "../support/distant-transport.ts";
 import { runs } from "../support/runs.ts";
 
 const roundTripMs = 20;
-const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
 function connectDistant(world: World, count: number): Promise<Client[]> {
   const { connectString } = world.ensemble({ members: 1 });

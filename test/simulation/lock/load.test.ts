@@ -3,6 +3,7 @@ import { type CallOptions, type Client, connect, wireDriver } from "@quorate/cor
 import { MultiLock, Mutex, ReadWriteLock, Semaphore } from "@quorate/lock";
 import { simulate, type World } from "@quorate/testing/simulation";
 import { describe, expect, it } from "vitest";
+import { sleep } from "../../support/sleep.ts";
 import { distantTransport } from "../support/distant-transport.ts";
 import { runs } from "../support/runs.ts";
 
@@ -111,7 +112,6 @@ function connectAll(world: World, count: number, roundTripMs: number): Promise<C
   return Promise.all(Array.from({ length: count }, open));
 }
 
-const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 const pick = <T>(values: readonly T[]): T => values[Math.floor(Math.random() * values.length)] as T;
 
 describe.for(Object.entries(kinds))("an overloaded %s", ([, kind]) => {

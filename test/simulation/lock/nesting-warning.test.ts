@@ -2,9 +2,10 @@ import { type Client, connect } from "@quorate/core";
 import { Mutex, ReadWriteLock } from "@quorate/lock";
 import { simulate } from "@quorate/testing/simulation";
 import { describe, expect, test } from "vitest";
+import { testLogger } from "../../support/logger.ts";
+import { sleep } from "../../support/sleep.ts";
 import type { AnyLock } from "../support/lock-kinds.ts";
 import { runs } from "../support/runs.ts";
-import { sleep } from "../support/stall.ts";
 
 const kinds: Record<string, (client: Client, path: string) => AnyLock> = {
   "a reentrant mutex": (client, path) => new Mutex(client, path, { reentrant: true }),
@@ -16,7 +17,7 @@ describe.for(Object.entries(kinds))("a second object of %s", ([, create]) => {
     simulate(runs(1), async (world) => {
       const warnings: string[] = [];
       const warn = (message: string): void => void (message.includes("nested") && warnings.push(message));
-      const logger = { debug() {}, info() {}, warn, error() {} };
+      const logger = testLogger({ warn });
       const client = await connect(world.ensemble().connectString, { logger });
       await body((key) => create(client, `/orders/${key}`), warnings);
     });

@@ -1,10 +1,10 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { type Client, connect, wireDriver } from "@quorate/core";
 import { Mutex } from "@quorate/lock";
 import { simulate } from "@quorate/testing/simulation";
 import { describe, expect, it } from "vitest";
 import { lockNewKeys, streakKeys } from "../../support/recipes/lock-shortcuts.ts";
 import { setHardQuota } from "../../support/servers/hard-quota.ts";
+import { sleep } from "../../support/sleep.ts";
 import { runs } from "../support/runs.ts";
 import { withholdingTransport } from "../support/withholding-transport.ts";
 

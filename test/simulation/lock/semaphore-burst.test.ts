@@ -2,12 +2,11 @@ import { connect, type Lease, wireDriver } from "@quorate/core";
 import { Semaphore } from "@quorate/lock";
 import { simulate, type World } from "@quorate/testing/simulation";
 import { expect, it } from "vitest";
+import { sleep } from "../../support/sleep.ts";
 import { distantTransport } from "../support/distant-transport.ts";
 import { runs } from "../support/runs.ts";
 
 type Take = (semaphore: Semaphore) => Promise<Lease | undefined>;
-
-const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
 /** Makes 40 calls a second, which need 8 of 20 permits. Counts the grants in the fifth second after a burst. */
 async function rateAfterBurst(world: World, take: Take): Promise<number> {

@@ -3,10 +3,10 @@ import { Semaphore } from "@quorate/lock";
 import { simulate } from "@quorate/testing/simulation";
 import { expect, it } from "vitest";
 import { TrafficMeter } from "../../support/network/traffic-meter.ts";
+import { sleep } from "../../support/sleep.ts";
 import { distantTransport } from "../support/distant-transport.ts";
 import { runs } from "../support/runs.ts";
 
-const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 const times = <T>(length: number, run: (index: number) => Promise<T>): Promise<T[]> =>
   Promise.all(Array.from({ length }, (_, index) => run(index)));
 

@@ -1,9 +1,9 @@
 import { connect } from "@quorate/core";
 import { simulate } from "@quorate/testing/simulation";
 import { describe, expect, test } from "vitest";
+import { sleep } from "../../support/sleep.ts";
 import { lockKinds } from "../support/lock-kinds.ts";
 import { runs } from "../support/runs.ts";
-import { sleep } from "../support/stall.ts";
 
 const zero = { timeoutMs: 0 };
 

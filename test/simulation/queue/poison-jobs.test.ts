@@ -1,9 +1,8 @@
 import { Queue, type QueueItem } from "@quorate/sync";
 import { simulate } from "@quorate/testing/simulation";
 import { expect, test } from "vitest";
+import { sleep } from "../../support/sleep.ts";
 import { connected, quick } from "../support/connected.ts";
-
-const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
 interface Scenario {
   readonly maxAttempts?: number;

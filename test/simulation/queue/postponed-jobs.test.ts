@@ -2,8 +2,8 @@ import { connect } from "@quorate/core";
 import { Queue, type QueueItem } from "@quorate/sync";
 import { simulate } from "@quorate/testing/simulation";
 import { expect, test } from "vitest";
+import { sleep } from "../../support/sleep.ts";
 import { runs } from "../support/runs.ts";
-import { sleep } from "../support/stall.ts";
 
 test.for([1, 2])("run() completes every postponed job during graceful restarts, with maxAttempts %d", (maxAttempts) =>
   simulate(runs(12), async (world) => {

@@ -2,9 +2,9 @@ import type { Client } from "@quorate/core";
 import { Queue, type QueueItem } from "@quorate/sync";
 import { simulate } from "@quorate/testing/simulation";
 import { expect, test } from "vitest";
+import { sleep } from "../../support/sleep.ts";
 import { connected, quick } from "../support/connected.ts";
 
-const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 const never = (): Promise<void> => new Promise(() => {});
 const range = (length: number): number[] => Array.from({ length }, (_, index) => index);
 

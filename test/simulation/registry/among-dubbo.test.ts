@@ -2,6 +2,7 @@ import { type Client, connect, Permission, TimeoutError } from "@quorate/core";
 import { ServiceRegistry } from "@quorate/registry";
 import { simulate, type World } from "@quorate/testing/simulation";
 import { describe, expect, test, vi } from "vitest";
+import { testLogger } from "../../support/logger.ts";
 
 const dubboClass = "org.apache.dubbo.registry.zookeeper.ZookeeperInstance";
 const directory = "/services/orders";
@@ -26,7 +27,7 @@ function staged(play: (stage: Stage) => Promise<void>): Promise<void> {
   return simulate({ seed: 1 }, async (world) => {
     const ensemble = world.ensemble({ members: 1 });
     const warnings: string[] = [];
-    const logger = { debug() {}, info() {}, warn: (message: string) => void warnings.push(message), error() {} };
+    const logger = testLogger({ warn: (message: string) => void warnings.push(message) });
     await using java = await connect(ensemble.connectString);
     await using client = await connect(ensemble.connectString, { logger });
     await java.create(directory, null, { parents: true });

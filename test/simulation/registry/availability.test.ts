@@ -12,6 +12,7 @@ import {
 import { type SimulatedEnsemble, simulate, type World } from "@quorate/testing/simulation";
 import { describe, expect, test, vi } from "vitest";
 import { ReadBatch } from "../../../packages/core/src/operations/read-batch.ts";
+import { testLogger } from "../../support/logger.ts";
 
 interface Stage {
   readonly world: World;
@@ -36,12 +37,7 @@ function staged(ids: readonly string[], play: (stage: Stage) => Promise<void>): 
     const patient = { connectTimeoutMs: 120_000, operationTimeoutMs: 120_000 };
     await using writer = await connect(ensemble.connectString, patient);
     const warnings: unknown[] = [];
-    const logger = {
-      debug() {},
-      info() {},
-      error() {},
-      warn: (_: string, details?: unknown) => void warnings.push(details),
-    };
+    const logger = testLogger({ warn: (_: string, details?: unknown) => void warnings.push(details) });
     await using client = await connect(ensemble.connectString, { ...patient, logger });
     const add: Stage["add"] = (id, fields) => writer.create(pathOf(id), entryOf(id, fields), { parents: true });
     for (const id of ids) await add(id);

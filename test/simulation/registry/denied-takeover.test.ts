@@ -2,7 +2,7 @@ import { connect, openAcl, readAcl } from "@quorate/core";
 import { ServiceRegistry } from "@quorate/registry";
 import { simulate, type World } from "@quorate/testing/simulation";
 import { describe, expect, it } from "vitest";
-import { silentLogger } from "../../../packages/core/src/diagnostics/logger.ts";
+import { testLogger } from "../../support/logger.ts";
 
 const path = "/services/orders/a";
 /** Read and admin permission. */
@@ -15,7 +15,7 @@ describe.for(["STATIC", "PERMANENT"] as const)(
       const { connectString } = world.ensemble({ members: 1 });
       const admin = await connect(connectString, { logger: false });
       const warnings: string[] = [];
-      const logger = { ...silentLogger, warn: (message: string) => void warnings.push(message) };
+      const logger = testLogger({ warn: (message: string) => void warnings.push(message) });
       const start = async (port: number) => {
         const client = await connect(connectString, { logger });
         const instance = { name: "orders", id: "a", serviceType, address: "127.0.0.1", port };

@@ -2,6 +2,7 @@ import { connect } from "@quorate/core";
 import { type DiscoverOptions, type PickOptions, ServiceRegistry, weighted } from "@quorate/registry";
 import { simulate } from "@quorate/testing/simulation";
 import { expect, test } from "vitest";
+import { testLogger } from "../../support/logger.ts";
 
 interface Fleet {
   /** The number of instances. The load is that of four. */
@@ -24,7 +25,7 @@ async function callFleet({ count = 4, load = 0.65, options, pick, isBroken }: Fl
   let [calls, failed, pauses] = [0, 0, 0];
   await simulate({ seed: 1 }, async (world) => {
     const warn = (message: string): void => void (pauses += Number(message.includes("pausing ejection")));
-    const logger = { debug() {}, info() {}, warn, error() {} };
+    const logger = testLogger({ warn });
     await using client = await connect(world.ensemble({ members: 1 }).connectString, { logger });
     const registry = new ServiceRegistry(client);
     for (let port = 1; port <= count; port++) await registry.register({ name: "orders", address: "10.0.0.1", port });

@@ -2,6 +2,7 @@ import { type Client, connect, openAcl } from "@quorate/core";
 import { leastLoaded, ServiceRegistry } from "@quorate/registry";
 import { simulate, type World } from "@quorate/testing/simulation";
 import { describe, expect, test } from "vitest";
+import { testLogger } from "../../support/logger.ts";
 import { TrafficMeter } from "../../support/network/traffic-meter.ts";
 
 /** Every permission but READ. */
@@ -16,7 +17,7 @@ async function setUp(world: World, version = "3.9.6") {
   const { connectString } = world.ensemble({ members: 1, version });
   const warnings: [string, unknown][] = [];
   const warn = (message: string, details?: unknown): void => void warnings.push([message, details]);
-  const caller = await connect(connectString, { logger: { debug() {}, info() {}, warn, error() {} } });
+  const caller = await connect(connectString, { logger: testLogger({ warn }) });
   return { connectString, warnings, admin: await connect(connectString), registry: new ServiceRegistry(caller) };
 }
 

@@ -2,8 +2,8 @@ import { connect } from "@quorate/core";
 import { Schedule } from "@quorate/schedule";
 import { simulate } from "@quorate/testing/simulation";
 import { expect, test } from "vitest";
+import { sleep } from "../../support/sleep.ts";
 import { runs } from "../support/runs.ts";
-import { sleep } from "../support/stall.ts";
 
 const options = { every: "1m", onInterrupted: "rerun" } as const;
 

@@ -2,6 +2,7 @@ import { type Client, connect } from "@quorate/core";
 import { Shards, type ShardsOptions } from "@quorate/shards";
 import { type SimulatedEnsemble, type SimulatedProcess, simulate, type World } from "@quorate/testing/simulation";
 import { describe, expect, it } from "vitest";
+import { testLogger } from "../../support/logger.ts";
 
 const path = "/shards";
 
@@ -84,7 +85,7 @@ scenario(
   "a member logs a warning if its shards exceed the session's limit on ephemeral paths",
   async ({ zookeeper }, world) => {
     const warnings: string[] = [];
-    const logger = { debug() {}, info() {}, error() {}, warn: (message: string) => void warnings.push(message) };
+    const logger = testLogger({ warn: (message: string) => void warnings.push(message) });
     world.process("member", async () => {
       const client = await connect(zookeeper.connectString, { logger, maxRequestBytes: 4_096 });
       await new Shards(client, path, { count: 100 }).run(() => {});

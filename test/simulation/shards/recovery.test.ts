@@ -2,6 +2,7 @@ import { connect } from "@quorate/core";
 import { type Shard, Shards, type ShardsOptions, type ShardsRunOptions } from "@quorate/shards";
 import { type SimulatedEnsemble, type SimulatedProcess, simulate, type World } from "@quorate/testing/simulation";
 import { describe, expect, it } from "vitest";
+import { testLogger } from "../../support/logger.ts";
 import { quick } from "../support/connected.ts";
 
 const path = "/shards";
@@ -43,7 +44,7 @@ class Group {
     const log = (message: string, details?: { error?: unknown }): void => {
       if (message.includes(path)) this.logs.push({ message, error: details?.error });
     };
-    const logger = { debug() {}, info() {}, warn: log, error: log };
+    const logger = testLogger({ warn: log, error: log });
     const process = this.world.process(`${id} (${this.#started++})`, async () => {
       await using client = await connect(this.zookeeper.connectString, { sessionTimeoutMs, logger });
       closing.signal.addEventListener("abort", () => void client.close());

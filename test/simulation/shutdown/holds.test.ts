@@ -3,8 +3,8 @@ import { LeaderLatch } from "@quorate/leader";
 import { Mutex, ReadWriteLock } from "@quorate/lock";
 import { Queue, WorkerId } from "@quorate/sync";
 import { describe, expect, test } from "vitest";
+import { sleep } from "../../support/sleep.ts";
 import { type AnyLock, lockKinds } from "../support/lock-kinds.ts";
-import { sleep } from "../support/stall.ts";
 import { expectShutdown, type Section, type Service, type Work } from "./service.ts";
 
 function row(title: string, maxMs: number, start: Work["start"], more: Partial<Work> = {}): void {

@@ -4,8 +4,9 @@ import { Mutex } from "@quorate/lock";
 import { Queue } from "@quorate/sync";
 import { simulate, type World } from "@quorate/testing/simulation";
 import { expect } from "vitest";
+import { testLogger } from "../../support/logger.ts";
+import { sleep } from "../../support/sleep.ts";
 import { runs } from "../support/runs.ts";
-import { sleep } from "../support/stall.ts";
 
 /** A kind of work that `shutdown()` can meet. */
 export interface Work {
@@ -146,7 +147,7 @@ export async function expectShutdown(work: Work): Promise<void> {
     const ensemble = world.ensemble();
     const warnings: string[] = [];
     const warn = (message: string): void => void (message.includes("shutdown") && warnings.push(message));
-    const client = await connect(ensemble.connectString, { logger: { debug() {}, info() {}, warn, error: warn } });
+    const client = await connect(ensemble.connectString, { logger: testLogger({ warn, error: warn }) });
     const service = new Service(work, ensemble, client, await connect(ensemble.connectString));
     await work.start(service);
     await sleep(work.afterMs ?? 500);

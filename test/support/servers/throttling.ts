@@ -1,5 +1,6 @@
 import type { ConnectOptions } from "@quorate/core";
 import type { EmbeddedServer } from "@quorate/testing";
+import { testLogger } from "../logger.ts";
 
 type Match = Parameters<EmbeddedServer["failNext"]>[0];
 
@@ -16,7 +17,7 @@ export function throttleAfterLostResponse(server: EmbeddedServer | undefined): L
     if (message.includes("transient error")) server.throttle(0);
   };
   return {
-    options: { retry: false, logger: { debug() {}, info() {}, warn, error() {} } },
+    options: { retry: false, logger: testLogger({ warn }) },
     async during(match, call) {
       void server.failNext({ when: "after", ...match }).settled.then(() => server.throttle(1));
       try {

@@ -1,8 +1,8 @@
 import { LeaderLatch } from "@quorate/leader";
 import { expect } from "vitest";
+import { sleep } from "../../support/sleep.ts";
 import type { Scenario } from "../support/scenario.ts";
 import { holdUnderFault, pair, textOf } from "../support/steps.ts";
-import { sleep } from "../support/virtual-time.ts";
 
 export const leaderScenarios: readonly Scenario[] = [
   {

@@ -1,8 +1,8 @@
 import { EphemeralNode, Group, type GroupEvent, type KeepOptions, watchAlive } from "@quorate/liveness";
 import { expect } from "vitest";
+import { sleep } from "../../support/sleep.ts";
 import type { Scenario } from "../support/scenario.ts";
 import { holdUnderFault, pair, textAt } from "../support/steps.ts";
-import { sleep } from "../support/virtual-time.ts";
 
 function kept(options: KeepOptions, more: Pick<Scenario, "unsupported"> = {}): Scenario {
   return {

@@ -1,8 +1,8 @@
 import { Queue, type QueueItem, type QueueOptions } from "@quorate/sync";
 import { expect, vi } from "vitest";
+import { sleep } from "../../support/sleep.ts";
 import type { Scenario, Scene } from "../support/scenario.ts";
 import { pair, textAt } from "../support/steps.ts";
-import { sleep } from "../support/virtual-time.ts";
 
 interface QueueScene extends Scene {
   readonly mine: Queue<string>;

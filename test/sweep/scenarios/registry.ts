@@ -2,9 +2,9 @@ import { EphemeralNode } from "@quorate/core/recipe";
 import { entryWithEnabled, ServiceRegistry, type ServiceType } from "@quorate/registry";
 import { DubboRegistry } from "@quorate/registry/dubbo";
 import { expect, vi } from "vitest";
+import { sleep } from "../../support/sleep.ts";
 import type { Scenario } from "../support/scenario.ts";
 import { holdUnderFault, pair, textAt } from "../support/steps.ts";
-import { sleep } from "../support/virtual-time.ts";
 
 const instance = { name: "orders", id: "one", address: "10.0.0.1", port: 1 };
 const provider = { name: "demo.Greeter", address: "10.0.0.1", port: 1 };

@@ -8,9 +8,9 @@ import {
   triggerSchedule,
 } from "@quorate/schedule";
 import { expect } from "vitest";
+import { sleep } from "../../support/sleep.ts";
 import type { Scenario } from "../support/scenario.ts";
 import { pair } from "../support/steps.ts";
-import { sleep } from "../support/virtual-time.ts";
 
 const path = "/schedule";
 

@@ -8,9 +8,9 @@ import {
   WorkerId,
 } from "@quorate/sync";
 import { expect } from "vitest";
+import { sleep } from "../../support/sleep.ts";
 import type { Call, Scenario } from "../support/scenario.ts";
 import { contend, pair } from "../support/steps.ts";
-import { sleep } from "../support/virtual-time.ts";
 
 export const syncScenarios: readonly Scenario[] = [
   {

@@ -4,9 +4,9 @@ import type { EmbeddedServer, EmbeddedServerOptions } from "@quorate/testing";
 import { MemoryTransport } from "../../../packages/testing/src/embedded/connection/memory-transport.ts";
 import { resolveServerOptions } from "../../../packages/testing/src/embedded/options.ts";
 import { ServerCore } from "../../../packages/testing/src/embedded/server-core.ts";
+import { sleep } from "../../support/sleep.ts";
 import { changesZnodes, type LateWrite, type Moment } from "./late-write.ts";
 import { isWrite, type Link, type Request } from "./link.ts";
-import { sleep } from "./virtual-time.ts";
 
 export interface FaultTarget {
   readonly request: Request;

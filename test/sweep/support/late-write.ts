@@ -1,7 +1,8 @@
 import type { Operation } from "@quorate/protocol";
 import type { EmbeddedServer } from "@quorate/testing";
+import { sleep } from "../../support/sleep.ts";
 import { describeOperation, isWrite, type Link } from "./link.ts";
-import { poll, sleep } from "./virtual-time.ts";
+import { poll } from "./virtual-time.ts";
 
 /**
  * When the server applies a withheld write. If the round ends before that moment, it is `idle`.

@@ -13,6 +13,7 @@ import {
 import type { Operation } from "@quorate/protocol";
 import { EmbeddedServer } from "@quorate/testing";
 import { vi } from "vitest";
+import { sleep } from "../../support/sleep.ts";
 import { type Fault, type FaultName, type FaultTarget, faults } from "./faults.ts";
 import { changesZnodes, LateWrite, type Moment } from "./late-write.ts";
 import { isStatedLimit } from "./late-write-limits.ts";
@@ -21,7 +22,7 @@ import { Neighbour } from "./neighbour.ts";
 import type { Scenario } from "./scenario.ts";
 import { describeError, Stage, sourceOf } from "./stage.ts";
 import { type VariantName, variants } from "./variants.ts";
-import { inVirtualTime, type Program, poll, sleep } from "./virtual-time.ts";
+import { inVirtualTime, type Program, poll } from "./virtual-time.ts";
 
 export interface Injection {
   readonly name: FaultName;

@@ -2,12 +2,13 @@ import type { Acl, Client, Session } from "@quorate/core";
 import { onAbort } from "@quorate/core/internal";
 import type { EmbeddedServer } from "@quorate/testing";
 import { failedAssertions } from "../../support/runner/failed-assertions.ts";
+import { sleep } from "../../support/sleep.ts";
 import { allowedCodes, type CallKind } from "./contract.ts";
 import type { Effect, Fault } from "./faults.ts";
 import type { LateWrite } from "./late-write.ts";
 import { type Call, type Held, partlyApplied, type Scenario, type Scene } from "./scenario.ts";
 import type { Variant } from "./variants.ts";
-import { poll, sleep } from "./virtual-time.ts";
+import { poll } from "./virtual-time.ts";
 
 /** Ends a round early, after an error that the contract allows. */
 class Interrupted extends Error {}

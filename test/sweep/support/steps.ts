@@ -1,7 +1,7 @@
 import type { Client, Lease } from "@quorate/core";
 import { ignoreNoNode } from "@quorate/core/recipe";
+import { sleep } from "../../support/sleep.ts";
 import type { Call, Scene } from "./scenario.ts";
-import { sleep } from "./virtual-time.ts";
 
 /** Creates a recipe for the client under test, and one for the other client. */
 export function pair<T>({ client, other }: Scene, create: (client: Client, id: string) => T): readonly [T, T] {

@@ -1,6 +1,7 @@
 import { setImmediate as realSetImmediate } from "node:timers";
 import { systemRandom } from "@quorate/core";
 import { vi } from "vitest";
+import { sleep } from "../../support/sleep.ts";
 
 /** Kept now, because fake timers replace the export. */
 const onNextTurn = realSetImmediate;
@@ -16,10 +17,6 @@ let turnsOfAllRuns = 0;
 /** A number that changes with each turn of the event loop. */
 export function currentTurn(): number {
   return turnsOfAllRuns;
-}
-
-export function sleep(delayMs: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, delayMs));
 }
 
 /** Polls with a growing interval. @returns false if the condition is still false after a minute */

@@ -1,20 +1,13 @@
 import { gzipSync } from "node:zlib";
-import { type Client, connect } from "@quorate/core";
-import { EmbeddedServer } from "@quorate/testing";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { type Client } from "@quorate/core";
+import { expect, test } from "vitest";
+import { zookeeperForFile } from "../../../../test/support/zookeeper.ts";
 import { type CodecName, ConfigWatcher } from "../../src/index.ts";
 
-let server: EmbeddedServer;
 let client: Client;
 
-beforeAll(async () => {
-  server = await EmbeddedServer.start();
-  client = await connect(server.connectString);
-});
-
-afterAll(async () => {
-  await client.close();
-  await server.close();
+zookeeperForFile(async (zookeeper) => {
+  client = await zookeeper.open();
 });
 
 test.each<[CodecName, string]>([

@@ -1,6 +1,6 @@
 import { expect, test, vi } from "vitest";
+import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import { ConfigWatcher } from "../../src/index.ts";
-import { clientOf, startServer } from "../support/servers.ts";
 import { updated } from "../support/updated.ts";
 
 // This file runs as an application with the oldest `yaml` in the peer range, and the oldest `smol-toml` that can write.
@@ -18,7 +18,7 @@ test.each([
 });
 
 test("set() stores an empty object with the oldest smol-toml", async () => {
-  const client = await clientOf(await startServer());
+  const client = await (await zookeeperForTest()).open();
   await using config = await ConfigWatcher.open(client, "/c", { codec: "toml", default: { a: 1 } });
   await config.set({});
   expect(config.value).toEqual({});

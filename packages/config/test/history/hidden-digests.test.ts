@@ -1,6 +1,6 @@
 import { type Client, connect, digestAcl, Permission } from "@quorate/core";
 import { beforeEach, expect, test } from "vitest";
-import { useClient } from "../../../../test/support/use-server.ts";
+import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import { ConfigWatcher } from "../../src/index.ts";
 
 const acl = [
@@ -12,13 +12,11 @@ const rejection = { code: "INVALID_ARGUMENT", message: expect.stringContaining("
 let writer: Client;
 let connectString: string;
 
-useClient(
-  ({ client, server }) => {
-    writer = client;
-    ({ connectString } = server);
-  },
-  { scope: "test" },
-);
+beforeEach(async () => {
+  const zookeeper = await zookeeperForTest({ listen: true });
+  writer = await zookeeper.open();
+  ({ connectString } = zookeeper.server);
+});
 
 beforeEach(async () => {
   await writer.addAuth({ scheme: "digest", username: "writer", password: "secret" });

@@ -1,12 +1,12 @@
 import type { Client } from "@quorate/core";
 import { expect, test } from "vitest";
-import { useClient } from "../../../../test/support/use-server.ts";
+import { zookeeperForFile } from "../../../../test/support/zookeeper.ts";
 import { ConfigWatcher } from "../../src/index.ts";
 
 let client: Client;
 
-useClient((scene) => {
-  ({ client } = scene);
+zookeeperForFile(async (zookeeper) => {
+  client = await zookeeper.open();
 });
 
 /** Returns the length of the history after the writes. */

@@ -6,9 +6,10 @@ import type { EmbeddedServer } from "@quorate/testing";
 import { beforeEach, describe, expect, test } from "vitest";
 import * as z from "zod";
 import { eventually } from "../../../../test/support/eventually.ts";
+import { type ZooKeeperFixture, zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import { ConfigTree, ConfigWatcher } from "../../src/index.ts";
 import { changesBetween } from "../../src/tree/changes.ts";
-import { clientOf, startServer, temporaryDirectory } from "../support/servers.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
 import { inputs } from "./inputs.ts";
 import { startReader } from "./reader-process.ts";
 
@@ -18,12 +19,14 @@ const depth = "exceeds the nesting limit of 1000 levels";
 const tokens = "exceeds the YAML limit of 300000 tokens";
 const { json, yaml, toml, properties } = inputs;
 
+let zookeeper: ZooKeeperFixture;
 let server: EmbeddedServer;
 let client: Client;
 
 beforeEach(async () => {
-  server = await startServer();
-  client = await clientOf(server, { sessionTimeoutMs: 40_000 });
+  zookeeper = await zookeeperForTest({ listen: true, checkLeaks: false });
+  server = zookeeper.server;
+  client = await zookeeper.open({ sessionTimeoutMs: 40_000 });
 });
 
 describe("a reader with a heap of 256 MB", { timeout: 240_000 }, () => {

@@ -2,7 +2,8 @@ import { type Transport, wireDriver } from "@quorate/core";
 import { ErrorCode } from "@quorate/core/internal";
 import { describe, expect, test, vi } from "vitest";
 import * as z from "zod";
-import { ownServer } from "../../../../test/support/own-server.ts";
+import { testLogger } from "../../../../test/support/logger.ts";
+import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import { ConfigTree, ConfigWatcher } from "../../src/index.ts";
 import { readers, revokeRead, slowSchema, withConfig } from "./fixture.ts";
 
@@ -10,7 +11,7 @@ const poison = '"poison"';
 
 /** A client that receives a permanent error in place of each response that contains `poison`. */
 async function openFailingClient() {
-  const { server, open } = await ownServer();
+  const { server, open } = await zookeeperForTest();
   const transport: Transport = {
     resolve: (host) => server.transport.resolve(host),
     connect: (target, events) =>
@@ -27,7 +28,7 @@ async function openFailingClient() {
         },
       }),
   };
-  const logger = { debug() {}, info() {}, warn() {}, error: vi.fn() };
+  const logger = testLogger({ error: vi.fn() });
   return { client: await open({ driver: wireDriver({ transport }), logger }), logger };
 }
 

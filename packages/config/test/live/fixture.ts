@@ -1,6 +1,7 @@
 import { type Client, connect, digestAcl } from "@quorate/core";
 import { simulate, type World } from "@quorate/testing/simulation";
 import * as z from "zod";
+import { testLogger } from "../../../../test/support/logger.ts";
 import { ConfigTree, ConfigWatcher } from "../../src/index.ts";
 
 export interface Fixture {
@@ -18,7 +19,7 @@ export function withConfig(callback: (fixture: Fixture) => Promise<void>) {
   return simulate({ seed: 1 }, async (world) => {
     const warnings: string[] = [];
     const warn = (message: string): void => void (message.startsWith("config ") && warnings.push(message));
-    const logger = { debug() {}, info() {}, warn, error: warn };
+    const logger = testLogger({ warn, error: warn });
     const ensemble = world.ensemble({ members: 1 });
     await using client = await connect(ensemble.connectString, { logger, sessionTimeoutMs });
     await client.create("/app", '{"size":1}');

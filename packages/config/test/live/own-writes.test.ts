@@ -1,6 +1,6 @@
 import { getEventListeners } from "node:events";
 import { expect, test } from "vitest";
-import { ownServer } from "../../../../test/support/own-server.ts";
+import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import { ConfigWatcher } from "../../src/index.ts";
 import { type Fixture, slowSchema, withConfig } from "./fixture.ts";
 
@@ -47,7 +47,7 @@ test.each([
   [{ default: 0 }, { timeoutMs: 60_000 }],
   [{ history: 2 }, {}],
 ])("value has each set() with one-shot watches, the options %j and the limits %j", async (options, limits) => {
-  const { server, open } = await ownServer({ version: "3.5.10" });
+  const { server, open } = await zookeeperForTest({ version: "3.5.10" });
   const client = await open();
   // With a default, the first `set()` creates the znode.
   if (!("default" in options)) await client.create("/app", "0");

@@ -2,6 +2,7 @@ import { type Client, type ConnectOptions, connect, creatorAcl, openAcl, readAcl
 import { type SimulatedEnsemble, simulate, type World } from "@quorate/testing/simulation";
 import { describe, expect, test } from "vitest";
 import * as z from "zod";
+import { testLogger } from "../../../../test/support/logger.ts";
 import { setHardQuota } from "../../../../test/support/servers/hard-quota.ts";
 import { ConfigTree, ConfigWatcher, type WatcherOptions } from "../../src/index.ts";
 
@@ -32,7 +33,7 @@ function withConfig(callback: (scene: Scene) => Promise<void>): Promise<void> {
     const ensemble = world.ensemble({ members: 1, enforceQuota: true });
     const warnings: string[] = [];
     const warn = (message: string): void => void (message.includes("report") && warnings.push(message));
-    const logger = { debug() {}, info() {}, error: (message: string) => void warnings.push(message), warn };
+    const logger = testLogger({ error: (message: string) => void warnings.push(message), warn });
     const connectTo = (options?: ConnectOptions) => connect(ensemble.connectString, { logger, ...options });
     const admin = await connectTo({ auth: owner });
     await admin.create(path, '{"size":1}', { parents: true });

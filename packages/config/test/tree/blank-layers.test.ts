@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
+import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import { ConfigTree, ConfigWatcher } from "../../src/index.ts";
-import { clientOf, startServer } from "../support/servers.ts";
 
 const blanks = ["# size: 8", "\n \n", "---\n", "--- # a\n...\n", "%YAML 1.2\n---\n", "\uFEFF", "\uFEFF# a\r\n\r\n"];
 
@@ -10,7 +10,7 @@ test.each([
   ["toml", "# size = 8\n", "size = 4"],
   ["properties", "# size=8\n", "size=4"],
 ] as const)("a %s layer of %j overrides nothing as a root, a parent or a leaf", async (codec, blank, stored) => {
-  const client = await clientOf(await startServer());
+  const client = await (await zookeeperForTest()).open();
   for (const path of ["", "/parent", "/parent/leaf"]) {
     await client.create(`/shared${path}`, stored);
     await client.create(`/override${path}`, blank);
@@ -22,7 +22,7 @@ test.each([
 });
 
 test("ConfigTree returns to the lower layer when the only line of a YAML override is commented out", async () => {
-  const client = await clientOf(await startServer());
+  const client = await (await zookeeperForTest()).open();
   await client.create("/shared", "size: 4\n");
   await client.create("/override", "size: 8\n");
   await using tree = await ConfigTree.open(client, ["/shared", "/override"], { codec: "yaml" });
@@ -37,7 +37,7 @@ test.each([
   ['""', ""],
   ["size:\n", { size: null }],
 ])("a YAML leaf of %j overrides the lower layer", async (text, leaf) => {
-  const client = await clientOf(await startServer());
+  const client = await (await zookeeperForTest()).open();
   await client.create("/shared/leaf", "size: 4\n", { parents: true });
   await client.create("/override/leaf", text, { parents: true });
   await using tree = await ConfigTree.open(client, ["/shared", "/override"], { codec: "yaml" });
@@ -45,7 +45,7 @@ test.each([
 });
 
 test("ConfigWatcher reads a YAML document with only comments as null", async () => {
-  const client = await clientOf(await startServer());
+  const client = await (await zookeeperForTest()).open();
   await client.create("/app", "# size: 8\n");
   await using config = await ConfigWatcher.open(client, "/app", { codec: "yaml" });
   expect(config.value).toBeNull();

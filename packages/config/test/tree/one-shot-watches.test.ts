@@ -2,9 +2,9 @@ import { join } from "node:path";
 import { creatorAcl, openAcl, type Transport, wireDriver } from "@quorate/core";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
-import { ownServer } from "../../../../test/support/own-server.ts";
+import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import { ConfigTree } from "../../src/index.ts";
-import { temporaryDirectory } from "../support/servers.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
 
 /** Delivers each frame after 20 ms, in a packet of its own. */
 function distant(transport: Transport): Transport {
@@ -44,7 +44,7 @@ async function advancing<Result>(promise: Promise<Result>): Promise<Result> {
 async function openTree(roots: string[], version: "3.5.10" | "3.9.6" = "3.5.10") {
   vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "performance"] });
   onTestFinished(() => void vi.useRealTimers());
-  const { server, open } = await ownServer({ version });
+  const { server, open } = await zookeeperForTest({ version });
   const writer = await advancing(open());
   const reader = await advancing(open({ driver: wireDriver({ transport: distant(server.transport) }) }));
   onTestFinished(async () => void (await advancing(Promise.all([writer.close(), reader.close()]))));
@@ -100,7 +100,7 @@ test.for(["3.5.10", "3.9.6"] as const)(
 );
 
 test("ConfigTree with one-shot watches starts from its snapshot and updates while one root is unreadable", async () => {
-  const { open } = await ownServer({ version: "3.5.10" });
+  const { open } = await zookeeperForTest({ version: "3.5.10" });
   const writer = await open({ auth: { scheme: "digest", username: "operator", password: "secret" } });
   const [reader, roots] = [await open(), ["/a", "/b"]];
   const snapshotFile = join(await temporaryDirectory(), "snapshot");

@@ -1,24 +1,25 @@
 import { join } from "node:path";
 import { type Client, connect } from "@quorate/core";
-import type { EmbeddedServer } from "@quorate/testing";
 import { beforeEach, expect, test } from "vitest";
 import * as z from "zod";
 import { eventually } from "../../../../test/support/eventually.ts";
+import { testLogger } from "../../../../test/support/logger.ts";
 import { refusingPort } from "../../../../test/support/network/refusing-port.ts";
+import { type ZooKeeperFixture, zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import { ConfigTree, type TreeOptions } from "../../src/index.ts";
-import { clientOf, startServer, temporaryDirectory } from "../support/servers.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
 
 const springCloud = { name: "orders" };
 
-let server: EmbeddedServer;
+let zookeeper: ZooKeeperFixture;
 let client: Client;
 let warnings: unknown[];
 
 beforeEach(async () => {
-  server = await startServer();
+  zookeeper = await zookeeperForTest({ listen: true });
   warnings = [];
   const warn = (_: string, details: unknown): void => void warnings.push(details);
-  client = await clientOf(server, { logger: { debug() {}, info() {}, warn, error() {} } });
+  client = await zookeeper.open({ logger: testLogger({ warn }) });
 });
 
 type Znodes = Record<string, string | Uint8Array>;

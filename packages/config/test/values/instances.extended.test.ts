@@ -4,8 +4,8 @@ import { BlockList } from "node:net";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import * as z from "zod";
 import { eventually } from "../../../../test/support/eventually.ts";
+import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import { ConfigTree, ConfigWatcher } from "../../src/index.ts";
-import { clientOf, startServer } from "../support/servers.ts";
 import { type Change, updated } from "../support/updated.ts";
 
 const { Range } = createRequire(import.meta.url)("semver") as { Range: new (text: string) => object };
@@ -47,7 +47,7 @@ const schemaOf = (parse: Parse) => z.object({ limit: z.number(), item: z.string(
 const use = (item: object): void => void Reflect.get(item, "range");
 
 async function watcherOf<Schema extends z.ZodType>(schema: Schema, document: unknown = { limit: 1, item: "1" }) {
-  const client = await clientOf(await startServer());
+  const client = await (await zookeeperForTest()).open();
   await client.create("/app", JSON.stringify(document));
   const config = await ConfigWatcher.open(client, "/app", { schema });
   onTestFinished(() => config.close());
@@ -58,7 +58,7 @@ async function watcherOf<Schema extends z.ZodType>(schema: Schema, document: unk
 
 /** The keys that a tree reports after a change of `limit`, and then of `item`. */
 async function reportedKeys(schema: z.ZodType<object>, onItem: (item: object) => void = use): Promise<string[]> {
-  const client = await clientOf(await startServer());
+  const client = await (await zookeeperForTest()).open();
   await client.create("/app", '{"limit": 1, "item": "1"}');
   await using tree = await ConfigTree.open(client, "/app", { schema });
   const reported: string[] = [];
@@ -209,7 +209,7 @@ describe.each<[string, Parse]>([
   });
 
   test("a tree reports no instance if the same data is stored again", async () => {
-    const client = await clientOf(await startServer());
+    const client = await (await zookeeperForTest()).open();
     await client.create("/app", '{"limit": 1, "item": "1"}');
     const schema = stored.transform((data) => ({ renamed: parse(data.item) }));
     await using tree = await ConfigTree.open(client, "/app", { schema });
@@ -264,7 +264,7 @@ test("a tree reports an instance if the schema overwrites its input", async () =
 });
 
 test("a tree reports a codec's instance only if its znode changes", async () => {
-  const client = await clientOf(await startServer());
+  const client = await (await zookeeperForTest()).open();
   for (const name of ["a", "b"]) await client.create(`/app/${name}`, "1", { parents: true });
   const codec = { decode: (data: Uint8Array) => new Compiled(data.join()), encode: String };
   await using tree = await ConfigTree.open(client, "/app", { codec });
@@ -281,7 +281,7 @@ test("update() writes nothing if an assigned instance has the stored form", asyn
 });
 
 test("a tree reports a nested instance without stored data, if the schema masks its source", async () => {
-  const client = await clientOf(await startServer());
+  const client = await (await zookeeperForTest()).open();
   await client.create("/app", '{"db": {"port": 1}, "password": "1"}');
   const schema = z
     .object({ db: z.object({ port: z.number() }), password: z.string() })

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
 import * as z from "zod";
+import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import { ConfigWatcher } from "../../src/index.ts";
 import { Secret } from "../support/secret.ts";
-import { clientOf, startServer } from "../support/servers.ts";
 import { type Change, updated } from "../support/updated.ts";
 
 type Item = Record<string, unknown>;
@@ -182,7 +182,7 @@ describe("update() with converted values", () => {
   });
 
   test("keeps the stored forms of the default in its first write", async () => {
-    const client = await clientOf(await startServer());
+    const client = await (await zookeeperForTest()).open();
     const schema = z.object({ host: z.string(), password: secret });
     await using config = await ConfigWatcher.open(client, "/app", { schema, default: { host: "a", password: "p" } });
     await config.update((draft) => void (draft.host = "b"));

@@ -4,8 +4,10 @@ import type { Client } from "@quorate/core";
 import { beforeEach, expect, test } from "vitest";
 import * as z from "zod";
 import { eventually } from "../../../../test/support/eventually.ts";
+import { testLogger } from "../../../../test/support/logger.ts";
+import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import { ConfigTree, ConfigWatcher } from "../../src/index.ts";
-import { clientOf, startServer, temporaryDirectory } from "../support/servers.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
 import { updated } from "../support/updated.ts";
 
 const id = "1234567890123456789";
@@ -14,10 +16,9 @@ let warnings: { message: string; keys: unknown }[];
 
 beforeEach(async () => {
   warnings = [];
-  const ignore = (): void => {};
   const warn = (message: string, fields?: object): void =>
     void warnings.push({ message, keys: (fields as { keys?: unknown } | undefined)?.keys });
-  client = await clientOf(await startServer(), { logger: { debug: ignore, info: ignore, warn, error: ignore } });
+  client = await (await zookeeperForTest()).open({ logger: testLogger({ warn }) });
 });
 
 const stored = async (): Promise<string> => Buffer.from((await client.get("/app")).data ?? []).toString();

@@ -7,20 +7,23 @@ import { beforeEach, describe, expect, expectTypeOf, onTestFinished, test, vi } 
 import * as z from "zod";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { failureOf, loggedText } from "../../../../test/support/failures.ts";
+import { testLogger } from "../../../../test/support/logger.ts";
+import { type ZooKeeperFixture, zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import { ConfigWatcher, type InvalidConfig } from "../../src/index.ts";
-import { clientOf, startServer } from "../support/servers.ts";
 
 const schema = z.object({ port: z.number(), tags: z.array(z.string()).default([]) });
 const path = "/config/app";
 
+let zookeeper: ZooKeeperFixture;
 let server: EmbeddedServer;
 let client: Client;
 let other: Client;
 
 beforeEach(async () => {
-  server = await startServer();
-  client = await clientOf(server);
-  other = await clientOf(server);
+  zookeeper = await zookeeperForTest({ listen: true });
+  server = zookeeper.server;
+  client = await zookeeper.open();
+  other = await zookeeper.open();
 });
 
 function stored(): Promise<unknown> {
@@ -113,9 +116,8 @@ describe("ConfigWatcher.open()", () => {
     ["the znode is empty", ""],
   ])("logs why it is waiting, and gives that reason when it times out: %s", async (reason, data) => {
     const warnings: string[] = [];
-    const ignore = (): void => {};
     const warn = (message: string): void => void warnings.push(message);
-    const own = await clientOf(server, { logger: { debug: ignore, info: ignore, warn, error: ignore } });
+    const own = await zookeeper.open({ logger: testLogger({ warn }) });
     if (data !== undefined) await other.create(path, data, { parents: true });
     vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
     onTestFinished(() => void vi.useRealTimers());
@@ -269,7 +271,7 @@ describe("an open ConfigWatcher", () => {
   test("never logs the znode's data", async () => {
     const lines: string[] = [];
     const log = (message: string, details?: object): void => void lines.push(`${message} ${loggedText(details)}`);
-    const own = await clientOf(server, { logger: { debug: log, info: log, warn: log, error: log } });
+    const own = await zookeeper.open({ logger: { debug: log, info: log, warn: log, error: log } });
     await other.create(path, '{"port": 1}', { parents: true });
     await using config = await ConfigWatcher.open(own, path, { schema: v.object({ port: v.number() }) });
     await other.set(path, '{"port": "hunter2"}');
@@ -326,9 +328,8 @@ describe("an open ConfigWatcher", () => {
     ["rejects", async (): Promise<void> => throwError()],
   ])("logs a listener that %s, and still calls the other listeners", async (_, listener) => {
     const errors: unknown[] = [];
-    const ignore = (): void => {};
     const error = (message: string, details?: object): void => void errors.push({ message, ...details });
-    const own = await clientOf(server, { logger: { debug: ignore, info: ignore, warn: ignore, error } });
+    const own = await zookeeper.open({ logger: testLogger({ error }) });
     await other.create(path, '{"port": 1}', { parents: true });
     await using config = await ConfigWatcher.open(own, path, { schema });
     config.on("change", listener);

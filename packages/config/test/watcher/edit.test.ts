@@ -3,14 +3,14 @@ import type { Client } from "@quorate/core";
 import { beforeEach, expect, expectTypeOf, test, vi } from "vitest";
 import * as z from "zod";
 import { eventually } from "../../../../test/support/eventually.ts";
+import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import { ConfigWatcher, restoreConfigVersion } from "../../src/index.ts";
-import { clientOf, startServer } from "../support/servers.ts";
 
 const schema = z.object({ timeout: z.number().transform((seconds) => seconds * 1_000), size: z.number().default(4) });
 let client: Client;
 
 beforeEach(async () => {
-  client = await clientOf(await startServer());
+  client = await (await zookeeperForTest()).open();
 });
 
 const stored = async (): Promise<string> => Buffer.from((await client.get("/app")).data ?? []).toString();

@@ -1,8 +1,8 @@
 import { expect, test, vi } from "vitest";
 import * as z from "zod";
+import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import { ConfigWatcher } from "../../src/index.ts";
 import { Secret } from "../support/secret.ts";
-import { clientOf, startServer } from "../support/servers.ts";
 import { type Change, planned, updated } from "../support/updated.ts";
 
 const db = z.object({ pool: z.number() });
@@ -26,7 +26,7 @@ const copyPool: Change = (d) => void (d.pools[0] = { pool: d.pools[0].pool + 10 
 
 test.each([true, false])("update() warns of a guess once, without values (stored: %s)", async (isStored) => {
   const logger = { debug: vi.fn(), info: vi.fn(), warn: vi.fn(), error: vi.fn() };
-  const client = await clientOf(await startServer(), { logger });
+  const client = await (await zookeeperForTest()).open({ logger });
   if (isStored) await client.create("/app", text);
   await using config = await ConfigWatcher.open(client, "/app", { schema, default: document });
   for (let i = 0; i < 2; i++) {

@@ -1,8 +1,8 @@
 import type { Client } from "@quorate/core";
 import { beforeEach, describe, expect, test, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
+import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import { ConfigWatcher } from "../../src/index.ts";
-import { clientOf, startServer } from "../support/servers.ts";
 
 const path = "/config/app";
 const head = "/config/.history/app";
@@ -10,8 +10,8 @@ let client: Client;
 let operator: Client;
 
 beforeEach(async () => {
-  const server = await startServer();
-  [client, operator] = [await clientOf(server), await clientOf(server)];
+  const zookeeper = await zookeeperForTest({ listen: true });
+  [client, operator] = [await zookeeper.open(), await zookeeper.open()];
   await operator.create(path, "1", { parents: true });
 });
 

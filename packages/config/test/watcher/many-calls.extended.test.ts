@@ -1,9 +1,9 @@
 import { expect, test, vi } from "vitest";
+import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import { ConfigTree, ConfigWatcher } from "../../src/index.ts";
-import { clientOf, startServer } from "../support/servers.ts";
 
 test.each([undefined, 3])("300 concurrent updates need a linear number of attempts (history: %s)", async (history) => {
-  const client = await clientOf(await startServer());
+  const client = await (await zookeeperForTest()).open();
   await using config = await ConfigWatcher.open(client, "/config", { default: 0 as unknown, history });
   const increment = vi.fn((value: unknown) => Number(value) + 1);
   await Promise.all(Array.from({ length: 300 }, () => config.update(increment)));
@@ -12,7 +12,7 @@ test.each([undefined, 3])("300 concurrent updates need a linear number of attemp
 });
 
 test("updates that are aborted while they wait for earlier ones do not run their callbacks", async () => {
-  const client = await clientOf(await startServer());
+  const client = await (await zookeeperForTest()).open();
   await using config = await ConfigWatcher.open(client, "/config", { default: 0 as unknown });
   const abort = new AbortController();
   const increment = vi.fn((value: unknown) => Number(value) + 1);
@@ -23,7 +23,7 @@ test("updates that are aborted while they wait for earlier ones do not run their
 });
 
 test("the iterators of a ConfigTree share one comparison of two versions", async () => {
-  const client = await clientOf(await startServer());
+  const client = await (await zookeeperForTest()).open();
   await using tree = await ConfigTree.open(client, "/config", { default: { a: 1 } });
   const iterators = Array.from({ length: 100 }, () => tree.watch());
   await Promise.all(iterators.map((iterator) => iterator.next()));

@@ -4,20 +4,22 @@ import type { EmbeddedServer } from "@quorate/testing";
 import { beforeEach, describe, expect, test } from "vitest";
 import * as z from "zod";
 import { failureOf, loggedText } from "../../../../test/support/failures.ts";
+import { type ZooKeeperFixture, zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import { ConfigWatcher } from "../../src/index.ts";
-import { clientOf, startServer } from "../support/servers.ts";
 
 const schema = z.object({ n: z.number(), list: z.array(z.number()).optional() });
 const path = "/config/app";
 
+let zookeeper: ZooKeeperFixture;
 let server: EmbeddedServer;
 let client: Client;
 let other: Client;
 
 beforeEach(async () => {
-  server = await startServer();
-  client = await clientOf(server);
-  other = await clientOf(server);
+  zookeeper = await zookeeperForTest({ listen: true, checkLeaks: false });
+  server = zookeeper.server;
+  client = await zookeeper.open();
+  other = await zookeeper.open();
 });
 
 async function open(initial: string | undefined = '{"n": 0}', history?: number) {
@@ -79,7 +81,7 @@ describe.each([undefined, 5])("ConfigWatcher with history: %s", (history) => {
   test("concurrent update() calls from several clients lose no change", async () => {
     const configs = [await openIt()];
     for (let i = 0; i < 3; i++) {
-      configs.push(await ConfigWatcher.open(await clientOf(server), path, { schema, history }));
+      configs.push(await ConfigWatcher.open(await zookeeper.open(), path, { schema, history }));
     }
     await Promise.all(
       configs.flatMap((config) => Array.from({ length: 10 }, () => config.update((draft) => void draft.n++))),

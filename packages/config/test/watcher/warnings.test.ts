@@ -4,8 +4,10 @@ import type { Client } from "@quorate/core";
 import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import * as z from "zod";
 import { eventually } from "../../../../test/support/eventually.ts";
+import { testLogger } from "../../../../test/support/logger.ts";
+import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import { ConfigTree, ConfigWatcher } from "../../src/index.ts";
-import { clientOf, startServer, temporaryDirectory } from "../support/servers.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
 
 let client: Client;
 let logged: { readonly message: string }[];
@@ -17,7 +19,7 @@ beforeEach(async () => {
   const warn = (message: string, details?: object): void => {
     logged.push(JSON.parse(JSON.stringify({ message, ...details })));
   };
-  client = await clientOf(await startServer(), { logger: { debug() {}, info, warn, error: warn } });
+  client = await (await zookeeperForTest()).open({ logger: testLogger({ info, warn, error: warn }) });
   infos = [];
 });
 

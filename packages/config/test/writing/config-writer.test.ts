@@ -3,9 +3,9 @@ import { simulate, type World } from "@quorate/testing/simulation";
 import { expect, test, vi } from "vitest";
 import * as z from "zod";
 import { beforeNextCommit } from "../../../../test/support/client/before-next-commit.ts";
+import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import type { SimulatedWorld } from "../../../testing/src/simulation/world.ts";
 import { ConfigWatcher, type SetOptions } from "../../src/index.ts";
-import { clientOf, startServer } from "../support/servers.ts";
 
 const path = "/app";
 
@@ -128,8 +128,9 @@ test("update() does not rerun a callback that throws after a version conflict", 
   }));
 
 test("update() without a change rejects as not applied if the check of its draft fails", async () => {
-  const server = await startServer();
-  const client = await clientOf(server, { retry: false });
+  const zookeeper = await zookeeperForTest({ listen: true });
+  const { server } = zookeeper;
+  const client = await zookeeper.open({ retry: false });
   await client.create(path, "1");
   await using config = await ConfigWatcher.open(client, path);
   server.failNext({ op: "exists", when: "before" });

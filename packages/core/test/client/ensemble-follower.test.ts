@@ -1,6 +1,7 @@
 import type { Operation } from "@quorate/protocol";
 import { afterEach, beforeEach, expect, it } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
+import { testLogger } from "../../../../test/support/logger.ts";
 import { onAbort } from "../../src/async/abort.ts";
 import { Notifier } from "../../src/async/notifier.ts";
 import { EnsembleFollower, type EnsembleFollowerHost } from "../../src/client/ensemble-follower.ts";
@@ -162,7 +163,7 @@ it("followEnsemble ends a probe after connectTimeoutMs if the member accepts the
   for (const server of ["given", "zk1"]) reachable.set(server, ours(1));
   silent.add("zk1");
   const messages: string[] = [];
-  const logger = { ...silentLogger, debug: (message: string) => messages.push(message) };
+  const logger = testLogger({ debug: (message: string) => messages.push(message) });
   follow(() => 0, 0, { connectTimeoutMs: 1, logger });
   await eventually(() => expect(messages).toContain("ensemble member zk1:2181 is not reachable from this client"));
 });

@@ -1,11 +1,11 @@
 import { expect, it, onTestFinished, vi } from "vitest";
-import { silentLogger } from "../../src/diagnostics/logger.ts";
+import { testLogger } from "../../../../test/support/logger.ts";
 import { warnPerAttempt } from "../../src/diagnostics/outage-log.ts";
 
 it("warnPerAttempt() warns once a minute for each of five reasons, and logs the rest at debug", () => {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
-  const logger = { ...silentLogger, debug: vi.fn(), warn: vi.fn() };
+  const logger = testLogger({ debug: vi.fn(), warn: vi.fn() });
   for (const cause of "aabcdefg") warnPerAttempt(logger, "authentication failed", { cause });
   vi.advanceTimersByTime(60_000);
   warnPerAttempt(logger, "authentication failed", { cause: "a" });
@@ -16,7 +16,7 @@ it("warnPerAttempt() warns once a minute for each of five reasons, and logs the 
 it("warnPerAttempt() counts the minute of each warning from that warning", () => {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
-  const logger = { ...silentLogger, warn: vi.fn() };
+  const logger = testLogger({ warn: vi.fn() });
   warnPerAttempt(logger, "a", {});
   vi.advanceTimersByTime(59_000);
   warnPerAttempt(logger, "b", {});
@@ -28,7 +28,7 @@ it("warnPerAttempt() counts the minute of each warning from that warning", () =>
 it("warnPerAttempt() warns of at most 100 different messages in a minute", () => {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
-  const logger = { ...silentLogger, warn: vi.fn() };
+  const logger = testLogger({ warn: vi.fn() });
   for (let index = 0; index < 200; index++) warnPerAttempt(logger, `zk${index} rejected the login`, {});
   expect(logger.warn).toHaveBeenCalledTimes(100);
 });

@@ -1,6 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import { flushMicrotasks } from "../../../../test/support/fake/turns.ts";
-import { safeLogger, silentLogger } from "../../src/diagnostics/logger.ts";
+import { testLogger } from "../../../../test/support/logger.ts";
+import { safeLogger } from "../../src/diagnostics/logger.ts";
 import {
   type HealthCheckOptions,
   type HealthCheckResult,
@@ -43,7 +44,7 @@ describe("HealthGate", () => {
 
   it("logs only the first of consecutive errors", async () => {
     const warnings: unknown[] = [];
-    const logger = { ...silentLogger, warn: (...message: unknown[]) => warnings.push(message) };
+    const logger = testLogger({ warn: (...message: unknown[]) => warnings.push(message) });
     const error = new Error("broken");
     let isBroken = true;
     const check = (): void => {
@@ -60,7 +61,7 @@ describe("HealthGate", () => {
   });
 
   it("logs a different error that follows the first one, and further ones once a minute", async () => {
-    const logger = { ...silentLogger, warn: vi.fn<(message: string, details?: object) => void>() };
+    const logger = testLogger({ warn: vi.fn<(message: string, details?: object) => void>() });
     const errors = ["connection refused", "status 503", "status 404"].map((message) => new Error(message));
     let count = 0;
     const check = (): never => {
@@ -93,7 +94,7 @@ describe("HealthGate", () => {
     "logs the znode and the cause for %j with a threshold of %i",
     async ([steps, failureThreshold, expected]) => {
       const warnings: string[] = [];
-      const logger = { ...silentLogger, warn: (message: string) => warnings.push(message) };
+      const logger = testLogger({ warn: (message: string) => warnings.push(message) });
       let count = 0;
       const check = (): boolean | Promise<boolean> => checks[steps[count++] ?? "passes"]();
       gate = new HealthGate({ check, failureThreshold }, () => {}, logger, undefined, "/a");
@@ -103,7 +104,7 @@ describe("HealthGate", () => {
   );
 
   it.for(["false", "throws"] as const)("logs %s once for successive gates, without a URL's query", async (name) => {
-    const logger = { ...silentLogger, warn: vi.fn<(message: string) => void>() };
+    const logger = testLogger({ warn: vi.fn<(message: string) => void>() });
     let history: HealthGate["history"] | undefined;
     for (let count = 0; count < 2; count++) {
       gate = new HealthGate(checks[name], () => {}, safeLogger(logger), history, "/a%3Ftoken%3Dsecret");

@@ -1,8 +1,8 @@
 import { ErrorCode } from "@quorate/protocol";
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import { flushMicrotasks, rejection, trackSettled } from "../../../../test/support/fake/turns.ts";
+import { testLogger } from "../../../../test/support/logger.ts";
 import type { Client } from "../../src/client/client.ts";
-import { silentLogger } from "../../src/diagnostics/logger.ts";
 import { ConnectionLossError, SessionExpiredError } from "../../src/errors/client-errors.ts";
 import { errorFromServer } from "../../src/errors/server-errors.ts";
 import {
@@ -179,7 +179,7 @@ describe("retryTransient()", () => {
   }
 
   it("retries every 500 ms, and logs at warn unless no server was available", async () => {
-    const logger = { ...silentLogger, warn: vi.fn(), debug: vi.fn() };
+    const logger = testLogger({ warn: vi.fn(), debug: vi.fn() });
     const { request, delays } = failing(noNode, lost);
     expect([await after(1_000, retry(request, { client: { logger } })), delays]).toEqual(["done", [500, 500]]);
     expect(logger.warn.mock.calls).toEqual([["failed to plan; retrying", { error: noNode }]]);
@@ -187,7 +187,7 @@ describe("retryTransient()", () => {
   });
 
   it("warns once of each of two alternating errors, and logs their repetitions at debug", async () => {
-    const logger = { ...silentLogger, warn: vi.fn(), debug: vi.fn() };
+    const logger = testLogger({ warn: vi.fn(), debug: vi.fn() });
     await after(2_000, retry(failing(noNode, throttled, noNode, throttled).request, { client: { logger } }));
     expect([logger.warn.mock.calls.length, logger.debug.mock.calls.length]).toEqual([2, 2]);
   });

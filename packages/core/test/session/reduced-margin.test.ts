@@ -1,5 +1,6 @@
 import { expect, it } from "vitest";
 import { openClient } from "../../../../test/support/fake/open-client.ts";
+import { testLogger } from "../../../../test/support/logger.ts";
 import { fakeTimersForEach } from "../support/open-core.ts";
 
 fakeTimersForEach();
@@ -13,7 +14,7 @@ it.each([
   "the client warns $count times if the margin is $sessionMarginMs and two sessions get the timeouts $granted",
   async ({ sessionMarginMs, granted, count }) => {
     const warnings: string[] = [];
-    const logger = { debug() {}, info() {}, error() {}, warn: (message: string) => void warnings.push(message) };
+    const logger = testLogger({ warn: (message: string) => void warnings.push(message) });
     const info = { negotiatedTimeoutMs: granted[0] };
     const { client, driver } = await openClient({ sessionTimeoutMs: 24_000, sessionMarginMs, logger, info });
     await driver.session.expire();

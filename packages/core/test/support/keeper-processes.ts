@@ -11,6 +11,7 @@ import { FakeDriver, type FakeSession } from "../../../../test/support/fake/fake
 import { steadyRandom } from "../../../../test/support/fake/open-client.ts";
 import { flushMicrotasks, trackSettled } from "../../../../test/support/fake/turns.ts";
 import { ZnodeTree } from "../../../../test/support/fake/znode-tree.ts";
+import { testLogger } from "../../../../test/support/logger.ts";
 import type { Data } from "../../src/arguments/arguments.ts";
 import type { Client } from "../../src/client/client.ts";
 import { connect } from "../../src/client/connect.ts";
@@ -59,7 +60,7 @@ export async function start(...missing: Capability[]): Promise<KeeperProcess> {
     const error = fields?.error as QuorateError | undefined;
     logged.push(`${level}: ${error === undefined ? message : message.replace(`: ${error.message}`, "")}`);
   };
-  const logger = { debug() {}, info() {}, warn: log("warn"), error: log("error") };
+  const logger = testLogger({ warn: log("warn"), error: log("error") });
   const connecting = connect("zk1", { driver, logger, sessionTimeoutMs, retry: false, random: steadyRandom() });
   await flushMicrotasks();
   await driver.session.connect();

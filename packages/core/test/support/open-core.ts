@@ -3,7 +3,8 @@ import { afterEach, beforeEach, expect, vi } from "vitest";
 import { FakeDriver, type FakeSession } from "../../../../test/support/fake/fake-driver.ts";
 import { steadyRandom } from "../../../../test/support/fake/open-client.ts";
 import type { ZnodeTree } from "../../../../test/support/fake/znode-tree.ts";
-import { type Logger, silentLogger } from "../../src/diagnostics/logger.ts";
+import { testLogger } from "../../../../test/support/logger.ts";
+import { type Logger } from "../../src/diagnostics/logger.ts";
 import type { Connected, DriverOptions } from "../../src/driver/driver.ts";
 import { ClosedError } from "../../src/errors/client-errors.ts";
 import { SessionCore, type SessionHooks } from "../../src/session/session-core.ts";
@@ -72,7 +73,7 @@ export function openCore({
     sasl: undefined,
     tls: undefined,
     random: steadyRandom(),
-    logger: { ...silentLogger, warn: record("warn"), error: record("error") },
+    logger: testLogger({ warn: record("warn"), error: record("error") }),
   };
   const watches = new WatchHub();
   watches.dispatch = ({ path }) => void events.push(`watch ${path}`);

@@ -1,6 +1,6 @@
 import { ErrorCode } from "@quorate/protocol";
 import { beforeEach, describe, expect, it, vi } from "vitest";
-import { silentLogger } from "../../src/diagnostics/logger.ts";
+import { testLogger } from "../../../../test/support/logger.ts";
 import { AuthFailedError } from "../../src/errors/server-errors.ts";
 import { digestMd5 } from "../../src/wire/sasl/digest-md5.ts";
 import { parseDirectives } from "../../src/wire/sasl/directives.ts";
@@ -201,7 +201,7 @@ describe("SASL DIGEST-MD5", () => {
   it("logs the host name and the address of a server that rejects the password", async () => {
     saslServer(server, challengeText);
     network.names.set("zk.test", ["10.0.0.1"]);
-    const logger = { ...silentLogger, warn: vi.fn() };
+    const logger = testLogger({ warn: vi.fn() });
     const servers = [{ host: "zk.test", port: 2181 }];
     const { session, events } = open(network, { servers, logger, sasl: { username: "bob", password: "wrong" } });
     await until(() => events.names.includes("authFailed"));

@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
+import { testLogger } from "../../../../test/support/logger.ts";
 import type { DriverSession } from "../../src/driver/driver.ts";
 import { ClosedError } from "../../src/errors/client-errors.ts";
 import { MemoryNetwork } from "./support/memory-network.ts";
@@ -135,12 +136,9 @@ describe("DriverSession.close()", () => {
     network.names.set("zk.test", ["10.0.0.1"]);
     script(server, network);
     const stages: string[] = [];
-    const logger = {
+    const logger = testLogger({
       debug: (_message: string, details?: object) => stages.push((details as { to: string }).to),
-      info: () => {},
-      warn: () => {},
-      error: () => {},
-    };
+    });
     const credentials = stage === "authenticating" ? [{ scheme: "digest", credential: Buffer.from("a:b") }] : [];
     const servers = [{ host: "zk.test", port: 2181 }];
     const { session, events } = open(network, { servers, logger, credentials });

@@ -1,6 +1,6 @@
 import { AddWatchMode, ErrorCode, OpCode, type Operation, WatcherType } from "@quorate/protocol";
 import { beforeEach, describe, expect, it } from "vitest";
-import { silentLogger } from "../../src/diagnostics/logger.ts";
+import { testLogger } from "../../../../test/support/logger.ts";
 import { WatchRegistry } from "../../src/wire/watch-registry.ts";
 import { MemoryNetwork } from "./support/memory-network.ts";
 import { type Opened, openConnected, rejection, until } from "./support/open-session.ts";
@@ -80,7 +80,7 @@ describe("watches in the wire driver", () => {
 
   it("an event of an unknown type is logged and ignored", async () => {
     const warnings: unknown[] = [];
-    const logger = { ...silentLogger, warn: (...parts: unknown[]) => void warnings.push(parts) };
+    const logger = testLogger({ warn: (...parts: unknown[]) => void warnings.push(parts) });
     const { session, events } = await openConnected(network, { logger });
     server.connection.notify(99, "/a");
     server.connection.notify(created, "/b");
@@ -92,7 +92,7 @@ describe("watches in the wire driver", () => {
 
   it("a listener that throws does not stop later events", async () => {
     const errors: unknown[] = [];
-    const logger = { ...silentLogger, error: (...parts: unknown[]) => void errors.push(parts) };
+    const logger = testLogger({ error: (...parts: unknown[]) => void errors.push(parts) });
     const { session, events } = await openConnected(network, { logger });
     let calls = 0;
     events.watch = () => {

@@ -1,7 +1,7 @@
-import { type Client, connect } from "@quorate/core";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { type Client } from "@quorate/core";
+import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
-import { useServer } from "../../../../test/support/use-server.ts";
+import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import { Inspection } from "../../src/inspection/inspection.ts";
 import { configLayout } from "../../src/inspection/layouts/config.ts";
 import { scanItems } from "../../src/inspection/scan.ts";
@@ -13,13 +13,11 @@ const directory = "/config/.history/flags@instances";
 const ephemeral = { mode: "ephemeral", parents: true } as const;
 let client: Client;
 
-useServer(
-  async ({ server }, use) => {
-    client = use(await connect(server.connectString));
-    await client.create(path, "{}", { parents: true });
-  },
-  { scope: "test" },
-);
+beforeEach(async () => {
+  const zookeeper = await zookeeperForTest({ listen: true });
+  client = await zookeeper.open();
+  await client.create(path, "{}", { parents: true });
+});
 
 function report(id: string, seen: bigint, keys?: unknown): string {
   const rejected = keys === undefined ? undefined : { reason: "schema", keys };

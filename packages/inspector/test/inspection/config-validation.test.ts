@@ -1,7 +1,7 @@
 import type { Client } from "@quorate/core";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
-import { useClient } from "../../../../test/support/use-server.ts";
+import { zookeeperForFile } from "../../../../test/support/zookeeper.ts";
 import { describeJsonError } from "../../src/inspection/formats/json-syntax.ts";
 import { Inspection } from "../../src/inspection/inspection.ts";
 import { Reader } from "./support/reader.ts";
@@ -15,9 +15,9 @@ let client: Client;
 let inspection: Inspection;
 let count = 0;
 
-useClient(async (scene, use) => {
-  ({ client } = scene);
-  inspection = use(await Inspection.open(client, { allowChanges: true }));
+zookeeperForFile(async (zookeeper) => {
+  client = await zookeeper.open();
+  inspection = zookeeper.use(await Inspection.open(client, { allowChanges: true }));
 });
 
 async function stored(text: string): Promise<string> {

@@ -1,9 +1,9 @@
 import { gzipSync } from "node:zlib";
 import type { Client } from "@quorate/core";
 import { Mutex } from "@quorate/lock";
-import { expect, test } from "vitest";
+import { beforeEach, expect, test } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
-import { useClient } from "../../../../test/support/use-server.ts";
+import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import { HoldHistory } from "../../src/inspection/hold-history.ts";
 import { Inspection } from "../../src/inspection/inspection.ts";
 import { Sessions } from "../../src/inspection/sessions.ts";
@@ -16,14 +16,12 @@ const path = "/config/app";
 let client: Client;
 let inspection: Inspection;
 
-useClient(
-  async (scene, use) => {
-    ({ client } = scene);
-    await client.create(path, '{"a":1}', { parents: true });
-    inspection = use(await Inspection.open(client, { allowChanges: true }));
-  },
-  { scope: "test" },
-);
+beforeEach(async () => {
+  const zookeeper = await zookeeperForTest({ listen: true });
+  client = await zookeeper.open();
+  await client.create(path, '{"a":1}', { parents: true });
+  inspection = zookeeper.use(await Inspection.open(client, { allowChanges: true }));
+});
 
 async function stored(): Promise<string> {
   return Buffer.from((await client.get(path)).data ?? []).toString();

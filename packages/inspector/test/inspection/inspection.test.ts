@@ -8,9 +8,9 @@ import { Schedule } from "@quorate/schedule";
 import { Shards } from "@quorate/shards";
 import { Queue } from "@quorate/sync";
 import { EmbeddedServer } from "@quorate/testing";
-import { expect, test } from "vitest";
+import { beforeEach, expect, test } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
-import { useServer } from "../../../../test/support/use-server.ts";
+import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import { Inspection } from "../../src/inspection/inspection.ts";
 import { Reader } from "./support/reader.ts";
 
@@ -19,17 +19,15 @@ let client: Client;
 let inspection: Inspection;
 let reader: Reader;
 
-useServer(
-  async (scene, use) => {
-    ({ server } = scene);
-    // Runs after the client has closed: no session or watch has leaked.
-    use({ [Symbol.asyncDispose]: async () => expect(server.stats).toMatchObject({ sessions: 0, watches: 0 }) });
-    client = use(await connect(server.connectString));
-    inspection = use(await Inspection.open(client));
-    reader = use(new Reader(inspection));
-  },
-  { scope: "test" },
-);
+beforeEach(async () => {
+  const zookeeper = await zookeeperForTest({ listen: true });
+  server = zookeeper.server;
+  // Runs after the client has closed: no session or watch has leaked.
+  zookeeper.use({ [Symbol.asyncDispose]: async () => expect(server.stats).toMatchObject({ sessions: 0, watches: 0 }) });
+  client = await zookeeper.open();
+  inspection = zookeeper.use(await Inspection.open(client));
+  reader = zookeeper.use(new Reader(inspection));
+});
 
 test("updates() reports a lock's holder, its waiters, the hand-over and the final release", async () => {
   const first = await new Mutex(client, "/locks/backup", { id: "anna" }).acquire();

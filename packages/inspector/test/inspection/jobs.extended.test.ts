@@ -3,7 +3,7 @@ import { Schedule } from "@quorate/schedule";
 import { Queue } from "@quorate/sync";
 import { expect, test, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
-import { useClient } from "../../../../test/support/use-server.ts";
+import { zookeeperForFile } from "../../../../test/support/zookeeper.ts";
 import { errorBodyOf } from "../../src/http/http-error.ts";
 import { Inspection } from "../../src/inspection/inspection.ts";
 import type { Change, QueueItem } from "../../src/view.ts";
@@ -13,10 +13,10 @@ let client: Client;
 let inspection: Inspection;
 let reader: Reader;
 
-useClient(async (scene, use) => {
-  ({ client } = scene);
-  inspection = use(await Inspection.open(client, { allowChanges: true }));
-  reader = use(new Reader(inspection));
+zookeeperForFile(async (zookeeper) => {
+  client = await zookeeper.open();
+  inspection = zookeeper.use(await Inspection.open(client, { allowChanges: true }));
+  reader = zookeeper.use(new Reader(inspection));
 });
 
 function queueAt(path: string): Queue<Uint8Array> {

@@ -4,7 +4,7 @@ import { type Client, connect, creatorAcl, digestAcl } from "@quorate/core";
 import type { EmbeddedServer } from "@quorate/testing";
 import { expect, test } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
-import { useClient } from "../../../../test/support/use-server.ts";
+import { zookeeperForFile } from "../../../../test/support/zookeeper.ts";
 import { Inspection } from "../../src/inspection/inspection.ts";
 import type { TreePage } from "../../src/view.ts";
 
@@ -12,9 +12,10 @@ let server: EmbeddedServer;
 let client: Client;
 let inspection: Inspection;
 
-useClient(async (scene, use) => {
-  ({ server, client } = scene);
-  inspection = use(await Inspection.open(client));
+zookeeperForFile(async (zookeeper) => {
+  server = zookeeper.server;
+  client = await zookeeper.open();
+  inspection = zookeeper.use(await Inspection.open(client));
 });
 
 async function viewOf(data: Uint8Array | string): Promise<object> {

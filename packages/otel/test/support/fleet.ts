@@ -4,12 +4,11 @@ import { PrometheusExporter, PrometheusSerializer } from "@opentelemetry/exporte
 import { MeterProvider } from "@opentelemetry/sdk-metrics";
 import { type Client, connect } from "@quorate/core";
 import { type SimulatedEnsemble, type SimulatedProcess, simulate, type World } from "@quorate/testing/simulation";
+import { sleep } from "../../../../test/support/sleep.ts";
 import { QuorateInstrumentation } from "../../src/index.ts";
 
 const minuteMs = 60_000;
 const scrapeIntervalMs = 30_000;
-
-export const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
 /** What the program of a simulated process receives. */
 export interface Pod {

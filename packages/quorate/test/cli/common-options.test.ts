@@ -1,7 +1,8 @@
 import { connect } from "@quorate/core";
 import { EmbeddedServer } from "@quorate/testing";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { refusingPort } from "../../../../test/support/network/refusing-port.ts";
+import { zookeeperForFile } from "../../../../test/support/zookeeper.ts";
 import { commandGroups } from "../../src/cli/command-table.ts";
 import { moveOptionsAfterCommand } from "../../src/cli/common-options.ts";
 import { programFor } from "../../src/cli/program.ts";
@@ -9,13 +10,11 @@ import { call } from "../support/call.ts";
 
 let server: EmbeddedServer;
 
-beforeAll(async () => {
-  server = await EmbeddedServer.start();
+zookeeperForFile(async (zookeeper) => {
+  server = zookeeper.server;
   await using client = await connect(server.connectString);
   await client.create("/config/app", '{"limit":10}', { parents: true });
 });
-
-afterAll(() => server.close());
 
 async function reordered(line: string): Promise<string> {
   const words = line.split(" ");

@@ -1,12 +1,12 @@
 import type { EmbeddedServer } from "@quorate/testing";
 import { afterEach, expect, test, vi } from "vitest";
-import { useClient } from "../../../../test/support/use-server.ts";
+import { zookeeperForFile } from "../../../../test/support/zookeeper.ts";
 import { call } from "../support/call.ts";
 
 let server: EmbeddedServer;
 
-useClient((scene) => {
-  ({ server } = scene);
+zookeeperForFile((zookeeper) => {
+  server = zookeeper.server;
 });
 
 afterEach(() => {

@@ -5,15 +5,17 @@ import { Mutex } from "@quorate/lock";
 import { type FailedItems, Queue } from "@quorate/sync";
 import type { EmbeddedServer } from "@quorate/testing";
 import { expect, test, vi } from "vitest";
-import { useClient } from "../../../../test/support/use-server.ts";
+import { zookeeperForFile } from "../../../../test/support/zookeeper.ts";
 import { call } from "../support/call.ts";
 
 let server: EmbeddedServer;
 let client: Client;
 let directory: string;
 
-useClient((scene) => {
-  ({ server, client, directory } = scene);
+zookeeperForFile(async (zookeeper) => {
+  server = zookeeper.server;
+  directory = await zookeeper.temporaryDirectory();
+  client = await zookeeper.open();
 });
 
 test.each(["ip:192.0.2.1:cdrwa", "world:anyone:w"])(

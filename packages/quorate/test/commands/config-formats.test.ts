@@ -4,7 +4,7 @@ import type { Client } from "@quorate/core";
 import type { EmbeddedServer } from "@quorate/testing";
 import { applyPatch } from "diff";
 import { afterEach, beforeAll, describe, expect, test, vi } from "vitest";
-import { useClient } from "../../../../test/support/use-server.ts";
+import { zookeeperForFile } from "../../../../test/support/zookeeper.ts";
 import { type Called, call } from "../support/call.ts";
 
 let server: EmbeddedServer;
@@ -12,8 +12,10 @@ let client: Client;
 let directory: string;
 let count = 0;
 
-useClient((scene) => {
-  ({ server, client, directory } = scene);
+zookeeperForFile(async (zookeeper) => {
+  server = zookeeper.server;
+  directory = await zookeeper.temporaryDirectory();
+  client = await zookeeper.open();
 });
 
 afterEach(() => {

@@ -1,10 +1,10 @@
 import { ConfigWatcher } from "@quorate/config";
 import type { Client } from "@quorate/core";
 import type { EmbeddedServer } from "@quorate/testing";
-import { afterEach, expect, test, vi } from "vitest";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { skipWithout } from "../../../../test/support/process/platform.ts";
-import { useClient } from "../../../../test/support/use-server.ts";
+import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import { commandGroups } from "../../src/cli/command-table.ts";
 import { Interpreter } from "../../src/commands/shell/interpreter.ts";
 import { wordsOf } from "../../src/commands/shell/words.ts";
@@ -17,13 +17,12 @@ const path = "/config/my app";
 const reports = "/config/.history/my app@instances";
 const config = (...args: string[]): Promise<Called> => call(["config", ...args], server);
 
-useClient(
-  async (scene) => {
-    ({ server, client } = scene);
-    await config("set", path, '{"on":true}');
-  },
-  { scope: "test" },
-);
+beforeEach(async () => {
+  const zookeeper = await zookeeperForTest({ listen: true });
+  server = zookeeper.server;
+  client = await zookeeper.open();
+  await config("set", path, '{"on":true}');
+});
 
 afterEach(() => {
   vi.restoreAllMocks();

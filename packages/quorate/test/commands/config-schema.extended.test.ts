@@ -4,9 +4,9 @@ import { join } from "node:path";
 import { ConfigWatcher } from "@quorate/config";
 import type { Client } from "@quorate/core";
 import type { EmbeddedServer } from "@quorate/testing";
-import { afterEach, expect, test, vi } from "vitest";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { skipWithout } from "../../../../test/support/process/platform.ts";
-import { useClient } from "../../../../test/support/use-server.ts";
+import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import { Call, type Called, call } from "../support/call.ts";
 
 let server: EmbeddedServer;
@@ -24,14 +24,14 @@ async function file(name: string, text: string): Promise<string> {
   return join(directory, name);
 }
 
-useClient(
-  async (scene) => {
-    ({ server, client, directory } = scene);
-    schema = await file("schema.mjs", `export default ${schemaWith()}`);
-    vi.stubEnv("TMPDIR", directory);
-  },
-  { scope: "test" },
-);
+beforeEach(async () => {
+  const zookeeper = await zookeeperForTest({ listen: true, checkLeaks: false });
+  server = zookeeper.server;
+  directory = await zookeeper.temporaryDirectory();
+  client = await zookeeper.open();
+  schema = await file("schema.mjs", `export default ${schemaWith()}`);
+  vi.stubEnv("TMPDIR", directory);
+});
 
 afterEach(() => {
   vi.useRealTimers();

@@ -4,15 +4,16 @@ import { historyPathOf, parentPath } from "@quorate/core/internal";
 import type { EmbeddedServer } from "@quorate/testing";
 import { afterEach, expect, test, vi } from "vitest";
 import { skipWithout } from "../../../../test/support/process/platform.ts";
-import { useClient } from "../../../../test/support/use-server.ts";
+import { zookeeperForFile } from "../../../../test/support/zookeeper.ts";
 import { type Called, call } from "../support/call.ts";
 
 let server: EmbeddedServer;
 let client: Client;
 let count = 0;
 
-useClient((scene) => {
-  ({ server, client } = scene);
+zookeeperForFile(async (zookeeper) => {
+  server = zookeeper.server;
+  client = await zookeeper.open();
 });
 
 afterEach(() => {

@@ -6,7 +6,7 @@ import type { EmbeddedServer } from "@quorate/testing";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { skipWithout } from "../../../../test/support/process/platform.ts";
-import { useClient } from "../../../../test/support/use-server.ts";
+import { zookeeperForFile } from "../../../../test/support/zookeeper.ts";
 import { Call, call } from "../support/call.ts";
 
 let server: EmbeddedServer;
@@ -15,8 +15,10 @@ let directory: string;
 /** The temporary directory for edited files. */
 let temporary: string;
 
-useClient(async (scene) => {
-  ({ server, client, directory } = scene);
+zookeeperForFile(async (zookeeper) => {
+  server = zookeeper.server;
+  directory = await zookeeper.temporaryDirectory();
+  client = await zookeeper.open();
   temporary = join(directory, "tmp");
   await mkdir(temporary);
 });

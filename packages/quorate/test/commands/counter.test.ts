@@ -2,17 +2,16 @@ import { AbortedError, connect } from "@quorate/core";
 import { Semaphore } from "@quorate/lock";
 import { AtomicCounter } from "@quorate/sync";
 import { EmbeddedServer } from "@quorate/testing";
-import { afterAll, beforeAll, expect, test, vi } from "vitest";
+import { expect, test, vi } from "vitest";
+import { zookeeperForFile } from "../../../../test/support/zookeeper.ts";
 import { awaitWrite, plainCommand, setAction } from "../../src/cli/command.ts";
 import { call } from "../support/call.ts";
 
 let server: EmbeddedServer;
 
-beforeAll(async () => {
-  server = await EmbeddedServer.start();
+zookeeperForFile((zookeeper) => {
+  server = zookeeper.server;
 });
-
-afterAll(() => server.close());
 
 test("counter get, set and add handle 64-bit values exactly", async () => {
   await using client = await connect(server.connectString);

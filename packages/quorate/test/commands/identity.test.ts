@@ -4,22 +4,22 @@ import { ConfigWatcher } from "@quorate/config";
 import type { Client } from "@quorate/core";
 import { Mutex } from "@quorate/lock";
 import type { EmbeddedServer } from "@quorate/testing";
-import { afterEach, expect, test, vi } from "vitest";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { skipWithout } from "../../../../test/support/process/platform.ts";
-import { useClient } from "../../../../test/support/use-server.ts";
+import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import { Call, type Called, call } from "../support/call.ts";
 
 let server: EmbeddedServer;
 let client: Client;
 let directory: string;
 
-useClient(
-  (scene) => {
-    ({ server, client, directory } = scene);
-  },
-  { scope: "test" },
-);
+beforeEach(async () => {
+  const zookeeper = await zookeeperForTest({ listen: true });
+  server = zookeeper.server;
+  directory = await zookeeper.temporaryDirectory();
+  client = await zookeeper.open();
+});
 
 afterEach(() => {
   vi.unstubAllEnvs();

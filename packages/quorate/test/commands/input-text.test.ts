@@ -6,7 +6,7 @@ import { type Client, connect, creatorAcl } from "@quorate/core";
 import type { EmbeddedServer } from "@quorate/testing";
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { skipWithout } from "../../../../test/support/process/platform.ts";
-import { useClient } from "../../../../test/support/use-server.ts";
+import { zookeeperForFile } from "../../../../test/support/zookeeper.ts";
 import { call } from "../support/call.ts";
 
 let server: EmbeddedServer;
@@ -14,8 +14,10 @@ let client: Client;
 let directory: string;
 let count = 0;
 
-useClient((scene) => {
-  ({ server, client, directory } = scene);
+zookeeperForFile(async (zookeeper) => {
+  server = zookeeper.server;
+  directory = await zookeeper.temporaryDirectory();
+  client = await zookeeper.open();
 });
 
 afterEach(() => {

@@ -3,19 +3,18 @@ import { Client, digestAcl, Permission } from "@quorate/core";
 import type { EmbeddedServer } from "@quorate/testing";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { refusingPort } from "../../../../test/support/network/refusing-port.ts";
-import { useClient } from "../../../../test/support/use-server.ts";
+import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import { type Called, call } from "../support/call.ts";
 
 const acl = [digestAcl("admin", "secret", Permission.all), digestAcl("reader", "secret", Permission.read)];
 let server: EmbeddedServer;
 let client: Client;
 
-useClient(
-  (scene) => {
-    ({ server, client } = scene);
-  },
-  { scope: "test" },
-);
+beforeEach(async () => {
+  const zookeeper = await zookeeperForTest({ listen: true });
+  server = zookeeper.server;
+  client = await zookeeper.open();
+});
 
 beforeEach(async () => {
   await client.addAuth({ scheme: "digest", username: "admin", password: "secret" });

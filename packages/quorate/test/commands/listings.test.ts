@@ -6,14 +6,15 @@ import { Queue } from "@quorate/sync";
 import type { EmbeddedServer } from "@quorate/testing";
 import { expect, test } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
-import { useClient } from "../../../../test/support/use-server.ts";
+import { zookeeperForFile } from "../../../../test/support/zookeeper.ts";
 import { Call, call } from "../support/call.ts";
 
 let server: EmbeddedServer;
 let client: Client;
 
-useClient(async (scene) => {
-  ({ server, client } = scene);
+zookeeperForFile(async (zookeeper) => {
+  server = zookeeper.server;
+  client = await zookeeper.open();
   await client.create("/plain/child", "mine", { parents: true });
 });
 

@@ -1,22 +1,21 @@
 import { Client } from "@quorate/core";
 import { Mutex } from "@quorate/lock";
 import type { EmbeddedServer } from "@quorate/testing";
-import { expect, onTestFinished, test, vi } from "vitest";
-import { useClient } from "../../../../test/support/use-server.ts";
+import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
+import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import { type Called, call } from "../support/call.ts";
 
 let server: EmbeddedServer;
 let client: Client;
 const job = "/app/items/a";
 
-useClient(
-  async (scene) => {
-    ({ server, client } = scene);
-    await client.create(job, "1", { parents: true });
-    await client.create("/app/failed");
-  },
-  { scope: "test" },
-);
+beforeEach(async () => {
+  const zookeeper = await zookeeperForTest({ listen: true });
+  server = zookeeper.server;
+  client = await zookeeper.open();
+  await client.create(job, "1", { parents: true });
+  await client.create("/app/failed");
+});
 
 /** Runs `change` after the export has listed the znode `at`, and before it reads that znode with `method`. */
 function exportDuring(change: () => Promise<unknown>, method: "get" | "getAcl" = "get", at = job): Promise<Called> {

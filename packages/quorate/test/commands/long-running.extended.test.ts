@@ -6,10 +6,10 @@ import { join } from "node:path";
 import type { Client } from "@quorate/core";
 import { ServiceRegistry } from "@quorate/registry";
 import { type EmbeddedServer, FaultProxy } from "@quorate/testing";
-import { afterEach, expect, onTestFinished, test, vi } from "vitest";
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { skipWithout } from "../../../../test/support/process/platform.ts";
-import { useClient } from "../../../../test/support/use-server.ts";
+import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import { Output } from "../../src/cli/output.ts";
 import { Call, type Called, call } from "../support/call.ts";
 
@@ -22,7 +22,12 @@ let client: Client;
 let directory: string;
 let running: Call | undefined;
 
-useClient((scene) => void ({ server, client, directory } = scene), { scope: "test" });
+beforeEach(async () => {
+  const zookeeper = await zookeeperForTest({ listen: true });
+  server = zookeeper.server;
+  directory = await zookeeper.temporaryDirectory();
+  client = await zookeeper.open();
+});
 
 afterEach(async () => {
   await stop();

@@ -2,15 +2,20 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { Client } from "@quorate/core";
 import type { EmbeddedServer } from "@quorate/testing";
-import { expect, test } from "vitest";
-import { useClient } from "../../../../test/support/use-server.ts";
+import { beforeEach, expect, test } from "vitest";
+import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import { call } from "../support/call.ts";
 
 let server: EmbeddedServer;
 let client: Client;
 let directory: string;
 
-useClient((scene) => void ({ server, client, directory } = scene), { scope: "test" });
+beforeEach(async () => {
+  const zookeeper = await zookeeperForTest({ listen: true });
+  server = zookeeper.server;
+  directory = await zookeeper.temporaryDirectory();
+  client = await zookeeper.open();
+});
 
 test.for(["set", "set --json", "set --quiet", "counter add", "counter set", "config set"])(
   "%s warns of its first write to a directory",

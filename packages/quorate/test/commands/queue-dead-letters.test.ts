@@ -3,14 +3,15 @@ import type { Client } from "@quorate/core";
 import { Queue } from "@quorate/sync";
 import type { EmbeddedServer } from "@quorate/testing";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { useClient } from "../../../../test/support/use-server.ts";
+import { zookeeperForFile } from "../../../../test/support/zookeeper.ts";
 import { Call, call } from "../support/call.ts";
 
 let server: EmbeddedServer;
 let client: Client;
 
-useClient((scene) => {
-  ({ server, client } = scene);
+zookeeperForFile(async (zookeeper) => {
+  server = zookeeper.server;
+  client = await zookeeper.open();
 });
 
 function queueAt(path: string): Queue<Uint8Array> {

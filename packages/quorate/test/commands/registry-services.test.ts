@@ -1,16 +1,15 @@
 import { connect } from "@quorate/core";
 import { ServiceRegistry } from "@quorate/registry";
 import { EmbeddedServer } from "@quorate/testing";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
+import { zookeeperForFile } from "../../../../test/support/zookeeper.ts";
 import { Call, call } from "../support/call.ts";
 
 let server: EmbeddedServer;
 
-beforeAll(async () => {
-  server = await EmbeddedServer.start();
+zookeeperForFile((zookeeper) => {
+  server = zookeeper.server;
 });
-
-afterAll(() => server.close());
 
 test("services brackets IPv6 addresses, and --watch starts with the current state", async () => {
   await using client = await connect(server.connectString);

@@ -4,14 +4,15 @@ import { connect } from "@quorate/core";
 import type { EmbeddedServer } from "@quorate/testing";
 import { expect, test, vi } from "vitest";
 import { skipWithout } from "../../../../test/support/process/platform.ts";
-import { useServer } from "../../../../test/support/use-server.ts";
+import { zookeeperForFile } from "../../../../test/support/zookeeper.ts";
 import { Call, call } from "../support/call.ts";
 
 let server: EmbeddedServer;
 let directory: string;
 
-useServer((scene) => {
-  ({ server, directory } = scene);
+zookeeperForFile(async (zookeeper) => {
+  server = zookeeper.server;
+  directory = await zookeeper.temporaryDirectory();
 });
 
 test.each([

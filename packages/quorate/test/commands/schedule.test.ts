@@ -6,14 +6,15 @@ import type { EmbeddedServer } from "@quorate/testing";
 import { expect, test } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { skipWithout } from "../../../../test/support/process/platform.ts";
-import { useServer } from "../../../../test/support/use-server.ts";
+import { zookeeperForFile } from "../../../../test/support/zookeeper.ts";
 import { Call, call } from "../support/call.ts";
 
 let server: EmbeddedServer;
 let directory: string;
 
-useServer((scene) => {
-  ({ server, directory } = scene);
+zookeeperForFile(async (zookeeper) => {
+  server = zookeeper.server;
+  directory = await zookeeper.temporaryDirectory();
 });
 
 test("schedule runs the command with QUORATE_FIRE set until Ctrl-C, and records each run", async () => {

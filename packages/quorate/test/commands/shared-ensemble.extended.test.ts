@@ -3,24 +3,23 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { type Client, readAcl } from "@quorate/core";
 import type { EmbeddedServer } from "@quorate/testing";
-import { afterEach, describe, expect, test, vi } from "vitest";
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { skipWithout } from "../../../../test/support/process/platform.ts";
-import { useClient } from "../../../../test/support/use-server.ts";
+import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import { type Called, call } from "../support/call.ts";
 
 let server: EmbeddedServer;
 let client: Client;
 let file: string;
 
-useClient(
-  async (scene) => {
-    ({ server, client } = scene);
-    file = join(scene.directory, "export.json");
-    await store("/kafka/brokers/seqid", "/kafka/brokers/topics/orders", "/kafka/brokers/ids/1");
-  },
-  { scope: "test" },
-);
+beforeEach(async () => {
+  const zookeeper = await zookeeperForTest({ listen: true });
+  server = zookeeper.server;
+  client = await zookeeper.open();
+  file = join(await zookeeper.temporaryDirectory(), "export.json");
+  await store("/kafka/brokers/seqid", "/kafka/brokers/topics/orders", "/kafka/brokers/ids/1");
+});
 
 afterEach(() => {
   vi.unstubAllEnvs();

@@ -5,21 +5,21 @@ import { type Client, Permission } from "@quorate/core";
 import { Mutex } from "@quorate/lock";
 import { Queue } from "@quorate/sync";
 import type { EmbeddedServer } from "@quorate/testing";
-import { expect, test } from "vitest";
+import { beforeEach, expect, test } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
-import { useClient } from "../../../../test/support/use-server.ts";
+import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import { type Called, call } from "../support/call.ts";
 
 let server: EmbeddedServer;
 let client: Client;
 let directory: string;
 
-useClient(
-  (scene) => {
-    ({ server, client, directory } = scene);
-  },
-  { scope: "test" },
-);
+beforeEach(async () => {
+  const zookeeper = await zookeeperForTest({ listen: true });
+  server = zookeeper.server;
+  directory = await zookeeper.temporaryDirectory();
+  client = await zookeeper.open();
+});
 
 const quorate = (...args: string[]): Promise<Called> => call(args, server);
 const textAt = async (path: string): Promise<string> => Buffer.from((await client.get(path)).data ?? []).toString();

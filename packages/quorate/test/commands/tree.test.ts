@@ -5,7 +5,7 @@ import { ErrorCode } from "@quorate/protocol";
 import type { EmbeddedServer } from "@quorate/testing";
 import { expect, test } from "vitest";
 import { refusingPort } from "../../../../test/support/network/refusing-port.ts";
-import { useClient } from "../../../../test/support/use-server.ts";
+import { zookeeperForFile } from "../../../../test/support/zookeeper.ts";
 import { ignoreUnreadable } from "../../src/commands/watch.ts";
 import { call } from "../support/call.ts";
 
@@ -13,8 +13,10 @@ let server: EmbeddedServer;
 let client: Client;
 let directory: string;
 
-useClient((scene) => {
-  ({ server, client, directory } = scene);
+zookeeperForFile(async (zookeeper) => {
+  server = zookeeper.server;
+  directory = await zookeeper.temporaryDirectory();
+  client = await zookeeper.open();
 });
 
 test("delete / --recursive is rejected and deletes nothing", async () => {

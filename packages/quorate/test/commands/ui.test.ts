@@ -4,18 +4,17 @@ import { type IncomingMessage, request } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { EmbeddedServer } from "@quorate/testing";
-import { afterAll, beforeAll, expect, test, vi } from "vitest";
+import { expect, test, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { skipWithout } from "../../../../test/support/process/platform.ts";
+import { zookeeperForFile } from "../../../../test/support/zookeeper.ts";
 import { Call, call } from "../support/call.ts";
 
 let server: EmbeddedServer;
 
-beforeAll(async () => {
-  server = await EmbeddedServer.start();
+zookeeperForFile((zookeeper) => {
+  server = zookeeper.server;
 });
-
-afterAll(() => server.close());
 
 interface PageResponse {
   readonly status: number | undefined;

@@ -7,14 +7,15 @@ import type { EmbeddedServer } from "@quorate/testing";
 import { afterEach, expect, test, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { waitForContenders } from "../../../../test/support/recipes/lock-queue.ts";
-import { useClient } from "../../../../test/support/use-server.ts";
+import { zookeeperForFile } from "../../../../test/support/zookeeper.ts";
 import { Call, type Called, call } from "../support/call.ts";
 
 let server: EmbeddedServer;
 let client: Client;
 
-useClient((scene) => {
-  ({ server, client } = scene);
+zookeeperForFile(async (zookeeper) => {
+  server = zookeeper.server;
+  client = await zookeeper.open();
 });
 
 afterEach(() => {

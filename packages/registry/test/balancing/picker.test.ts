@@ -1,5 +1,6 @@
 import type { Logger } from "@quorate/core";
 import { describe, expect, it } from "vitest";
+import { testLogger } from "../../../../test/support/logger.ts";
 import { InstanceStats, resolvedPolicy } from "../../src/balancing/ejection.ts";
 import { type InstanceFilter } from "../../src/balancing/filter.ts";
 import { Picker } from "../../src/balancing/picker.ts";
@@ -34,7 +35,7 @@ function counted(count: number): { readonly all: readonly ServiceInstance<Payloa
 }
 
 const errors: string[] = [];
-const logger: Logger = { debug() {}, info() {}, warn() {}, error: (message) => errors.push(message) };
+const logger: Logger = testLogger({ error: (message) => errors.push(message) });
 
 function pickerOf<P>(strategy: Strategy<P>, all: readonly ServiceInstance<P>[], outliers = 0) {
   const records = new InstanceStats(resolvedPolicy({ failures: 1 }));

@@ -1,7 +1,7 @@
 import { getEventListeners } from "node:events";
 import { describe, expect, test } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
-import { ownServer } from "../../../../test/support/own-server.ts";
+import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import { DubboRegistry } from "../../src/dubbo.ts";
 import { type Service, ServiceRegistry, type ServiceSource } from "../../src/index.ts";
 
@@ -10,7 +10,7 @@ describe.for([
   ["services()", (registry: ServiceRegistry) => registry.services(), "services", "/services"],
 ] as const)("%s", ([, openView, op, path]) => {
   test("keeps a shared watch until its last view closes, even if another view closes twice", async () => {
-    const { server, open } = await ownServer();
+    const { server, open } = await zookeeperForTest();
     const registry = new ServiceRegistry(await open());
     const [first, second] = [await openView(registry), await openView(registry)];
     await first[Symbol.asyncDispose]();
@@ -25,7 +25,7 @@ describe.for([
   test.for(["close()", "an abort"])(
     "returns a view whose watch() ends after %s while another view is open",
     async (cause) => {
-      const { open } = await ownServer();
+      const { open } = await zookeeperForTest();
       const registry = new ServiceRegistry(await open());
       await using _other = await openView(registry);
       await using view = await openView(registry);
@@ -40,7 +40,7 @@ describe.for([
   );
 
   test("returns a view whose watch() yields only a snapshot after close()", async () => {
-    const { open } = await ownServer();
+    const { open } = await zookeeperForTest();
     const registry = new ServiceRegistry(await open());
     await using _other = await openView(registry);
     const view = await openView(registry);
@@ -53,7 +53,7 @@ describe.for([
   });
 
   test("rejects with CLOSED and leaves no watch if the registry closes during the call", async () => {
-    const { server, open } = await ownServer();
+    const { server, open } = await zookeeperForTest();
     const registry = new ServiceRegistry(await open());
     await openView(registry);
     const [result] = await Promise.allSettled([openView(registry), registry.close()]);
@@ -62,7 +62,7 @@ describe.for([
   });
 
   test("leaves no watch, at whichever microtask of the call the registry closes", async () => {
-    const { server, open } = await ownServer();
+    const { server, open } = await zookeeperForTest();
     const client = await open();
     for (let microtasks = 1; microtasks < 20; microtasks++) {
       const registry = new ServiceRegistry(client);
@@ -76,7 +76,7 @@ describe.for([
   });
 
   test("rejects with CLOSED after the client has closed, even if a view was open", async () => {
-    const { open } = await ownServer();
+    const { open } = await zookeeperForTest();
     const client = await open();
     const registry = new ServiceRegistry(client);
     await openView(registry);
@@ -91,7 +91,7 @@ describe.for([
   ["a Dubbo interface", DubboRegistry, {}],
 ] as const)("the view of %s", ([, Registry, options]) => {
   async function discovered() {
-    const { server, open } = await ownServer();
+    const { server, open } = await zookeeperForTest({ checkLeaks: false });
     const client = await open();
     const registry: ServiceSource = new Registry(client);
     return { server, client, service: (await registry.discover("orders", options)) as Service };
@@ -120,7 +120,7 @@ describe.for([
 });
 
 test("discover() leaves no listener on the caller's signal", async () => {
-  const { open } = await ownServer();
+  const { open } = await zookeeperForTest();
   const { signal } = new AbortController();
   await using _orders = await new ServiceRegistry(await open()).discover("orders", { signal });
   expect(getEventListeners(signal, "abort")).toEqual([]);

@@ -2,7 +2,8 @@ import { Permission } from "@quorate/core";
 import { MockAgent, request } from "undici";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
-import { ownServer } from "../../../../test/support/own-server.ts";
+import { testLogger } from "../../../../test/support/logger.ts";
+import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import { InvalidEntryError, type Service, ServiceRegistry } from "../../src/index.ts";
 import { createDispatcher } from "../../src/undici.ts";
 
@@ -19,14 +20,14 @@ test.for<[string, string, (registry: ServiceRegistry, orders: Service) => unknow
   ["report", "outcome", (_, orders) => orders.report({ path }, invalid)],
   ["waitFor", "atLeast", (_, orders) => orders.waitFor({ atLeast: -1 })],
 ])("%s() fails with INVALID_ARGUMENT for an invalid value of %s", async ([op, name, call]) => {
-  const { open } = await ownServer();
+  const { open } = await zookeeperForTest();
   await using registry = new ServiceRegistry(await open());
   const result = registry.discover("orders").then((orders) => call(registry, orders));
   await expect(result).rejects.toMatchObject({ code: "INVALID_ARGUMENT", op, message: expect.stringContaining(name) });
 });
 
 test("a timeout of discover() or waitFor() names the call and the path", async () => {
-  const { server, open } = await ownServer();
+  const { server, open } = await zookeeperForTest({ checkLeaks: false });
   await using registry = new ServiceRegistry(await open());
   const orders = await registry.discover("orders");
   server.freeze();
@@ -41,7 +42,7 @@ test("a timeout of discover() or waitFor() names the call and the path", async (
 });
 
 test("run() and the dispatcher reject with NO_INSTANCE if the only instance is drained", async () => {
-  const { open } = await ownServer();
+  const { open } = await zookeeperForTest();
   const client = await open();
   await client.create(`${path}/a`, JSON.stringify({ name: "orders", id: "a", enabled: false }), { parents: true });
   const registry = new ServiceRegistry(client);
@@ -54,7 +55,7 @@ test("run() and the dispatcher reject with NO_INSTANCE if the only instance is d
 });
 
 test("run() reports a service without read permission as unreadable, and counts no entry for it", async () => {
-  const { server, open } = await ownServer();
+  const { server, open } = await zookeeperForTest({ checkLeaks: false });
   const client = await open();
   await client.create(path, null, { parents: true });
   await using orders = await new ServiceRegistry(client).discover("orders");
@@ -65,8 +66,8 @@ test("run() reports a service without read permission as unreadable, and counts 
 });
 
 test("discover() logs only a warning with the error of an invalid entry if there is no onInvalid", async () => {
-  const { open } = await ownServer();
-  const logger = { debug() {}, info() {}, warn: vi.fn(), error: vi.fn() };
+  const { open } = await zookeeperForTest();
+  const logger = testLogger({ warn: vi.fn(), error: vi.fn() });
   const client = await open({ logger });
   await client.create(`${path}/a`, "{", { parents: true });
   await using _orders = await new ServiceRegistry(client).discover("orders");
@@ -77,7 +78,7 @@ test("discover() logs only a warning with the error of an invalid entry if there
 });
 
 test("discover() warns of an ineffective filter once for each service", async () => {
-  const { open, warnings } = await ownServer();
+  const { open, warnings } = await zookeeperForTest();
   await using registry = new ServiceRegistry(await open());
   for (const name of ["orders", "stock", "orders", "stock"])
     await registry.discover(name, { filter: { zone: [invalid] } });
@@ -88,7 +89,7 @@ test.for([
   ["http://{address}:{port}", 0],
   ["no URL", 1],
 ] as const)("https requests skip the uriSpec %s without using an attempt, and eject %i", async ([uriSpec, ejected]) => {
-  const { open, warnings } = await ownServer();
+  const { open, warnings } = await zookeeperForTest();
   await using registry = new ServiceRegistry(await open());
   await registry.register({ name: "orders", address: "127.0.0.1", port: 1, uriSpec });
   await registry.register({ name: "orders", address: "127.0.0.1", sslPort: 2 });

@@ -2,6 +2,7 @@ import type { CachedNode } from "@quorate/core";
 import { unknownStat } from "@quorate/core/internal";
 import { simulate } from "@quorate/testing/simulation";
 import { expect, test } from "vitest";
+import { testLogger } from "../../../../test/support/logger.ts";
 import { DerivedCache } from "../../src/discovery/derived-cache.ts";
 import { FallbackView } from "../../src/discovery/fallback-view.ts";
 import { LastInstances } from "../../src/discovery/last-instances.ts";
@@ -20,7 +21,7 @@ function viewOf() {
   const cache = new DerivedCache(() => nodes);
   cache.settled = () => new Promise(() => {});
   cache.refresh();
-  const logger = { debug() {}, info() {}, warn() {}, error() {} };
+  const logger = testLogger({});
   const view = new FallbackView({ path: "/orders", last: lastInstances(60_000), snapshot: undefined, logger }, []);
   void view.follow({ cache, release: () => cache.close() }, new AbortController().signal);
   const setNodes = (next: CachedNode[]): void => {

@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
-import { ownServer } from "../../../../test/support/own-server.ts";
+import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import { leastLoaded, ServiceRegistry } from "../../src/index.ts";
 
 async function registryWith(ids: readonly string[], names = ["orders"]): Promise<ServiceRegistry> {
-  const { open } = await ownServer();
+  const { open } = await zookeeperForTest();
   const registry = new ServiceRegistry(await open());
   for (const name of names) for (const id of ids) await registry.register({ name, id, address: "h", port: 1 });
   return registry;
@@ -71,7 +71,7 @@ test.for([
   ["ejects an instance and warns once by default", undefined, 1],
   ["neither ejects nor warns with ejection: false", false, 0],
 ] as const)("report() of five failures %s", async ([, ejection, ejected]) => {
-  const { open, warnings } = await ownServer();
+  const { open, warnings } = await zookeeperForTest();
   const registry = new ServiceRegistry(await open());
   for (const id of ["a", "b"]) await registry.register({ name: "orders", id, address: "h", port: 1 });
   await using orders = await registry.discover("orders", { ejection });

@@ -4,15 +4,16 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
-import { ownServer } from "../../../../test/support/own-server.ts";
+import { testLogger } from "../../../../test/support/logger.ts";
+import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import { skipEmptySnapshot } from "../../src/discovery/view-snapshot.ts";
 import { ServiceRegistry } from "../../src/index.ts";
 
 async function setUp() {
   const directory = await mkdtemp(join(tmpdir(), "quorate-snapshot-"));
   onTestFinished(() => rm(directory, { recursive: true }));
-  const { server, open } = await ownServer();
-  const logger = { debug() {}, info() {}, warn: vi.fn(), error: vi.fn() };
+  const { server, open } = await zookeeperForTest({ checkLeaks: false });
+  const logger = testLogger({ warn: vi.fn(), error: vi.fn() });
   const client = await open({ logger });
   const registry = new ServiceRegistry(client);
   const options = { snapshotFile: join(directory, "orders"), snapshotAfterMs: 600_000 };

@@ -3,6 +3,7 @@ import os from "node:os";
 import { type Client, connect } from "@quorate/core";
 import { simulate, type World } from "@quorate/testing/simulation";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { testLogger } from "../../../../test/support/logger.ts";
 import { DubboRegistry } from "../../src/dubbo.ts";
 import { ServiceRegistry } from "../../src/index.ts";
 
@@ -12,7 +13,7 @@ function withClient(
   return simulate({ seed: 1 }, async (world) => {
     const warnings: string[] = [];
     const warn = (message: string): void => void (message.startsWith("registering ") && warnings.push(message));
-    const logger = { debug() {}, info() {}, warn, error() {} };
+    const logger = testLogger({ warn });
     await callback(await connect(world.ensemble({ members: 1 }).connectString, { logger }), warnings, world);
   });
 }

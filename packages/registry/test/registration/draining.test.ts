@@ -1,6 +1,7 @@
 import { Permission } from "@quorate/core";
 import { expect, test, vi } from "vitest";
-import { ownServer } from "../../../../test/support/own-server.ts";
+import { testLogger } from "../../../../test/support/logger.ts";
+import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import { DubboRegistry } from "../../src/dubbo.ts";
 import { ServiceRegistry } from "../../src/index.ts";
 
@@ -8,7 +9,7 @@ const orders = { name: "orders", address: "10.0.0.1", port: 80 };
 
 async function start() {
   const error = vi.fn();
-  const client = await (await ownServer()).open({ logger: { debug() {}, info() {}, warn() {}, error } });
+  const client = await (await zookeeperForTest()).open({ logger: testLogger({ error }) });
   return { client, error };
 }
 

@@ -1,6 +1,6 @@
 import type { Client } from "@quorate/core";
 import { describe, expect, test, vi } from "vitest";
-import { ownServer } from "../../../../test/support/own-server.ts";
+import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import { Queue } from "../../src/index.ts";
 import { putLegacy } from "./support/stored-items.ts";
 import { expectEmpty, taken } from "./support/taking.ts";
@@ -27,7 +27,7 @@ describe.for([
   test.for(["before", "after"] as const)(
     "counts each item once if the connection drops %s a transaction",
     async (when) => {
-      const { open, server } = await ownServer();
+      const { open, server } = await zookeeperForTest();
       const client = await open();
       const queue = await withDeadLetters(client);
       const handling = queue.failed[method]();
@@ -39,7 +39,7 @@ describe.for([
   );
 
   test("changes nothing after it has rejected because of one item", async () => {
-    const { open, server } = await ownServer();
+    const { open, server } = await zookeeperForTest();
     const client = await open();
     const queue = await withDeadLetters(client);
     const names = await client.children(`${path}/failed`);
@@ -71,7 +71,7 @@ describe.for([
   });
 
   test("reports an unknown outcome if the client closes after the first batch", async () => {
-    const client = await (await ownServer()).open();
+    const client = await (await zookeeperForTest()).open();
     const queue = await withDeadLetters(client);
     const [step, callsPerBatch] = method === "retryAll" ? (["get", 64] as const) : (["transaction", 1] as const);
     const original = client[step].bind(client) as (...args: unknown[]) => never;
@@ -84,7 +84,7 @@ describe.for([
   });
 
   test("handles each item once among concurrent operators", async () => {
-    const { open } = await ownServer();
+    const { open } = await zookeeperForTest();
     const queue = await withDeadLetters(await open());
     const counts = await Promise.all(
       [queue, queue, new Queue(await open(), path)].map(({ failed }) => failed[method]()),
@@ -93,12 +93,12 @@ describe.for([
   });
 
   test("resolves with 0 and creates nothing if the queue does not exist", async () => {
-    const client = await (await ownServer()).open();
+    const client = await (await zookeeperForTest()).open();
     expect([await new Queue(client, path).failed[method](), await client.exists(path)]).toEqual([0, undefined]);
   });
 
   test("removes the reasons of dead letters that another client deleted", async () => {
-    const client = await (await ownServer()).open();
+    const client = await (await zookeeperForTest()).open();
     const queue = await withDeadLetters(client);
     await client.delete(`${path}/failed`, { recursive: true });
     expect(await queue.failed[method]()).toBe(0);
@@ -107,7 +107,7 @@ describe.for([
 });
 
 test("failed.retryAll() ends although its items fail again meanwhile", async () => {
-  const queue = await withDeadLetters(await (await ownServer()).open());
+  const queue = await withDeadLetters(await (await zookeeperForTest()).open());
   const stop = new AbortController();
   const failing = (async () => {
     for await (const item of queue.consume({ signal: stop.signal })) await item.deadLetter();
@@ -118,7 +118,7 @@ test("failed.retryAll() ends although its items fail again meanwhile", async () 
 });
 
 test("failed.retryAll() does not wait for a put that is blocked by maxItems", async () => {
-  const queue = new Queue<number>(await (await ownServer()).open(), path, { maxItems: 1 });
+  const queue = new Queue<number>(await (await zookeeperForTest()).open(), path, { maxItems: 1 });
   await queue.put(1);
   await (await taken(queue)).deadLetter();
   await queue.put(2);

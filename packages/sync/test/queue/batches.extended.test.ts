@@ -2,8 +2,8 @@ import type { Client } from "@quorate/core";
 import { describe, expect, test, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { failureOf } from "../../../../test/support/failures.ts";
-import { ownServer } from "../../../../test/support/own-server.ts";
 import { setHardQuota } from "../../../../test/support/servers/hard-quota.ts";
+import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import { Queue, type QueueItem } from "../../src/index.ts";
 import { stopClock } from "./support/stop-clock.ts";
 import { expectEmpty } from "./support/taking.ts";
@@ -42,7 +42,7 @@ function whileCommitting(client: Client, action: () => void): void {
 }
 
 test("50 consume() loops share their requests, and receive the items in order", async () => {
-  const { server, open } = await ownServer();
+  const { server, open } = await zookeeperForTest();
   const client = await open();
   const queue = new Queue<number>(client, path);
   await queue.putMany(numbers(500));
@@ -56,7 +56,7 @@ test("50 consume() loops share their requests, and receive the items in order", 
 });
 
 test("contending clients keep their batches, and each item is delivered once", async () => {
-  const { open } = await ownServer();
+  const { open } = await zookeeperForTest();
   const clients = await Promise.all(numbers(4).map(() => open()));
   const observer = await open();
   await new Queue<number>(observer, path).putMany(numbers(1_000));
@@ -69,7 +69,7 @@ test("contending clients keep their batches, and each item is delivered once", a
 });
 
 test("concurrent take() calls claim only their own items, by priority, with one marker", async () => {
-  const { open } = await ownServer();
+  const { open } = await zookeeperForTest();
   const client = await open();
   const queue = new Queue<number>(client, path);
   await queue.putMany([3, 4, 5, 6, 7, 8]);
@@ -81,7 +81,7 @@ test("concurrent take() calls claim only their own items, by priority, with one 
 
 describe("the other acks of a batch are applied when", () => {
   test("the writes of one ack fail, are invalid, are too large, or its callback throws or hangs", async () => {
-    const { open } = await ownServer();
+    const { open } = await zookeeperForTest();
     const client = await open({ maxRequestBytes: 16_384 });
     const queue = new Queue<number>(client, path);
     await client.create("/locked", "", { acl: readOnly });
@@ -118,7 +118,7 @@ describe("the other acks of a batch are applied when", () => {
   });
 
   test("an operator has deleted one claim", async () => {
-    const { open } = await ownServer();
+    const { open } = await zookeeperForTest();
     const client = await open();
     const queue = new Queue<number>(client, path);
     await queue.putMany(numbers(3));
@@ -130,7 +130,7 @@ describe("the other acks of a batch are applied when", () => {
 });
 
 test("an ack does not fail because of the writes of another ack that is not applied", async () => {
-  const { open } = await ownServer();
+  const { open } = await zookeeperForTest();
   const client = await open();
   const queue = new Queue<number>(client, path);
   await queue.putMany(numbers(2));
@@ -142,7 +142,7 @@ test("an ack does not fail because of the writes of another ack that is not appl
 });
 
 test("an item without write permission fails only its own take()", async () => {
-  const { open } = await ownServer();
+  const { open } = await zookeeperForTest();
   const client = await open();
   const queue = new Queue<number>(client, path);
   await queue.putMany(numbers(3));
@@ -156,7 +156,7 @@ test.for([
   ["knows", { maxRequestBytes: 8_192 }],
   ["does not know", {}],
 ] as const)("claims are split into batches that fit when the client %s a small jute.maxbuffer", async ([, options]) => {
-  const { open } = await ownServer({ maxRequestBytes: 8_192 });
+  const { open } = await zookeeperForTest({ maxRequestBytes: 8_192 });
   const client = await open(options);
   const queue = new Queue<string>(client, path);
   for (const value of numbers(10)) await queue.put(String(value).padEnd(1_500));
@@ -169,7 +169,7 @@ test.for([
 test.for(["before", "after"] as const)(
   "batched claims and acks apply exactly once when the connection drops %s they are applied",
   async (when) => {
-    const { server, open } = await ownServer();
+    const { server, open } = await zookeeperForTest();
     const client = await open();
     const queue = new Queue<number>(client, path);
     await queue.putMany(numbers(10));
@@ -188,7 +188,7 @@ test.for(["before", "after"] as const)(
 );
 
 test("a batch of claims that is in flight when the client is closed counts no attempts", async () => {
-  const { open } = await ownServer();
+  const { open } = await zookeeperForTest();
   const [client, observer] = [await open(), await open()];
   const queue = new Queue<number>(observer, path);
   await queue.putMany(numbers(5));
@@ -203,7 +203,7 @@ test("a batch of claims that is in flight when the client is closed counts no at
 });
 
 test("take() uses a new marker after an operator has deleted the one that other claims still share", async () => {
-  const { open } = await ownServer();
+  const { open } = await zookeeperForTest();
   const client = await open();
   const queue = new Queue<number>(client, path);
   await queue.putMany(numbers(4));
@@ -220,7 +220,7 @@ test("take() uses a new marker after an operator has deleted the one that other 
 });
 
 test("concurrent loops drain a queue that exceeds a hard quota", async () => {
-  const { open } = await ownServer({ enforceQuota: true });
+  const { open } = await zookeeperForTest({ enforceQuota: true });
   const client = await open();
   const queue = new Queue<number>(client, path);
   await queue.putMany(numbers(40));

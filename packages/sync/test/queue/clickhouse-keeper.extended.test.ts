@@ -4,7 +4,7 @@ import type { EmbeddedServer, KeeperFeatureFlag } from "@quorate/testing";
 import { expect, onTestFinished, test } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { failureOf } from "../../../../test/support/failures.ts";
-import { ownServer } from "../../../../test/support/own-server.ts";
+import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import { SeededRandom } from "../../../testing/src/simulation/random.ts";
 import { Queue, type QueueItem } from "../../src/index.ts";
 import { DirectoryListing } from "../../src/queue/directory-listing.ts";
@@ -19,7 +19,7 @@ const flags: readonly KeeperFeatureFlag[] = ["multi_read", "persistent_watches",
 const combinations = numbers(2 ** flags.length).map((bits) => [flags.filter((_, bit) => (bits >> bit) & 1)]);
 
 test.each(combinations)("run() on two clients delivers each item once with the flags %j", async (featureFlags) => {
-  const { server, open } = await ownServer({ keeper: { featureFlags } });
+  const { server, open } = await zookeeperForTest({ keeper: { featureFlags } });
   const producer = await open();
   const queue = new Queue<number>(producer, path);
   const stop = new AbortController();
@@ -37,7 +37,7 @@ test.each(combinations)("run() on two clients delivers each item once with the f
 });
 
 test("consume() yields the loop's own put and released item before later items", async () => {
-  const { open } = await ownServer({ keeper: true });
+  const { open } = await zookeeperForTest({ keeper: true });
   const queue = new Queue<string>(await open(), path);
   await queue.putMany(["a", "b", "c"]);
   const seen: string[] = [];
@@ -51,7 +51,7 @@ test("consume() yields the loop's own put and released item before later items",
 });
 
 test("consume() drains a long queue in order, with a few requests for each item", async () => {
-  const { server, open } = await ownServer({ keeper: true });
+  const { server, open } = await zookeeperForTest({ keeper: true });
   const queue = new Queue<number>(await open(), path);
   await queue.putMany(numbers(1_000));
   const before = requestsOf(server);
@@ -61,7 +61,7 @@ test("consume() drains a long queue in order, with a few requests for each item"
 });
 
 test("consume() continues after the queue was deleted, and after a broken connection", async () => {
-  const { server, open } = await ownServer({ keeper: true });
+  const { server, open } = await zookeeperForTest({ keeper: true, checkLeaks: false });
   const [client, operator] = [await open(), await open()];
   const queue = new Queue<number>(operator, path);
   const consuming = consumedUpTo(new Queue<number>(client, path), 3);
@@ -81,7 +81,7 @@ test("consume() continues after the queue was deleted, and after a broken connec
 });
 
 test("take() rejects on a timeout, without read permission, and when the client closes", async () => {
-  const { open } = await ownServer({ keeper: true });
+  const { open } = await zookeeperForTest({ keeper: true });
   const client = await open();
   expect(await failureOf(new Queue(client, path).take({ timeoutMs: 1 }))).toMatchObject({ code: "TIMEOUT" });
   await client.create("/locked/items", null, { parents: true });
@@ -94,7 +94,7 @@ test("take() rejects on a timeout, without read permission, and when the client 
 });
 
 test("DirectoryListing waits for the interval when an event arrives together with the listing", async () => {
-  const { open } = await ownServer({ keeper: true });
+  const { open } = await zookeeperForTest({ keeper: true });
   const client = await open();
   await client.create("/directory");
   const stop = new AbortController();
@@ -110,7 +110,7 @@ test("DirectoryListing waits for the interval when an event arrives together wit
 
 test.each([1, 2, 3])("run() acks every confirmed put once while connections drop, with seed %i", async (seed) => {
   const random = new SeededRandom(seed);
-  const { server, open } = await ownServer({ keeper: true });
+  const { server, open } = await zookeeperForTest({ keeper: true, checkLeaks: false });
   const clients = [await open(), await open(), await open(), await open()];
   const observer = await open();
   await observer.create("/acked");

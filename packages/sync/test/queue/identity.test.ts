@@ -2,7 +2,7 @@ import type { Client } from "@quorate/core";
 import { describe, expect, test, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { failureOf } from "../../../../test/support/failures.ts";
-import { ownServer } from "../../../../test/support/own-server.ts";
+import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import { Queue } from "../../src/index.ts";
 import { exported, putLegacy } from "./support/stored-items.ts";
 import { drained, expectEmpty, taken } from "./support/taking.ts";
@@ -19,7 +19,7 @@ describe("after the server has removed the empty directories", () => {
   test.for(["current", "legacy"] as const)(
     "consume() delivers the new item, not the %s item that it had read ahead",
     async (format) => {
-      const { server, open } = await ownServer();
+      const { server, open } = await zookeeperForTest();
       const [one, two] = [await open(), await open()];
       const other = new Queue<string>(two, path, { codec: "text" });
       const put = (value: string) => (format === "current" ? other.put(value) : putLegacy(two, `${path}/items`, value));
@@ -45,7 +45,7 @@ describe("after the server has removed the empty directories", () => {
   test.for(["current", "legacy"] as const)(
     "the id of a deleted %s dead letter does not match a later dead letter",
     async (format) => {
-      const { server, open } = await ownServer();
+      const { server, open } = await zookeeperForTest();
       const client = await open();
       const queue = new Queue<string>(client, path, { codec: "text" });
       const deadLetter = async (value: string): Promise<unknown> => {
@@ -65,7 +65,7 @@ describe("after the server has removed the empty directories", () => {
   );
 
   test("put() respects maxItems when the directory is refilled between its count and its transaction", async () => {
-    const { server, open } = await ownServer();
+    const { server, open } = await zookeeperForTest();
     const [one, two] = [await open(), await open()];
     const [slow, fast] = [new Queue<number>(one, path, { maxItems: 3 }), new Queue<number>(two, path, { maxItems: 3 })];
     await slow.put(0);
@@ -91,7 +91,7 @@ describe("after an operator's change", () => {
   test.for(["current", "legacy"] as const)(
     "an old consumer cannot write, ack or release when its %s item is restored and claimed again",
     async (format) => {
-      const { open } = await ownServer();
+      const { open } = await zookeeperForTest();
       const [one, two] = [await open(), await open()];
       await (format === "current" ? new Queue(two, path).put(1) : putLegacy(two, `${path}/items`, "1"));
       const restore = await exported(two, path);
@@ -114,7 +114,7 @@ describe("after an operator's change", () => {
   );
 
   test("the item's signal aborts when its claim is deleted and another consumer claims it immediately", async () => {
-    const { open } = await ownServer();
+    const { open } = await zookeeperForTest();
     const [one, two] = [await open(), await open()];
     await new Queue(one, path).put(1);
     const old = await taken(new Queue(one, path));
@@ -125,7 +125,7 @@ describe("after an operator's change", () => {
   });
 
   test("ack() rejects when its request is lost and another consumer acks the item meanwhile", async () => {
-    const { server, open } = await ownServer();
+    const { server, open } = await zookeeperForTest();
     const [one, two] = [await open(), await open()];
     await new Queue(one, path).put(1);
     const old = await taken(new Queue(one, path));
@@ -145,7 +145,7 @@ describe("after an operator's change", () => {
   test.for(["ack", "put"] as const)(
     "%s() has an unknown outcome when its response is lost and the queue is deleted",
     async (call) => {
-      const { server, open } = await ownServer();
+      const { server, open } = await zookeeperForTest();
       const [one, two] = [await open(), await open()];
       await new Queue(two, path).put(1);
       const queue = new Queue(one, path);
@@ -162,7 +162,7 @@ describe("after an operator's change", () => {
   );
 
   test.for(["ack", "release"] as const)("%s() removes the claim of an item that was deleted", async (call) => {
-    const { open } = await ownServer();
+    const { open } = await zookeeperForTest();
     const client = await open();
     const queue = new Queue(client, path);
     await queue.put(1);
@@ -174,7 +174,7 @@ describe("after an operator's change", () => {
   });
 
   test("put() appends after imported items, although the sequence counter has restarted", async () => {
-    const { open } = await ownServer();
+    const { open } = await zookeeperForTest();
     const client = await open();
     const queue = new Queue<number>(client, path);
     await queue.putMany([1, 2, 3, 4, 5, 6, 7, 8]);
@@ -189,7 +189,7 @@ describe("after an operator's change", () => {
 });
 
 test("items keep their order when the sequence counter sticks at 2^31 - 1", async () => {
-  const { server, open } = await ownServer();
+  const { server, open } = await zookeeperForTest();
   const queue = new Queue<number>(await open(), path);
   await queue.put(0);
   server.setSequenceCounter(`${path}/items`, 2 ** 31 - 3);

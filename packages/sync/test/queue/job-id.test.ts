@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
-import { ownServer } from "../../../../test/support/own-server.ts";
+import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import { Queue } from "../../src/index.ts";
 import { exported, putLegacy } from "./support/stored-items.ts";
 import { expectEmpty, taken } from "./support/taking.ts";
@@ -8,7 +8,7 @@ import { expectEmpty, taken } from "./support/taking.ts";
 const path = "/jobs";
 
 async function openQueue() {
-  const { server, open } = await ownServer();
+  const { server, open } = await zookeeperForTest();
   const client = await open();
   return { server, client, queue: new Queue<string>(client, path, { codec: "text" }) };
 }

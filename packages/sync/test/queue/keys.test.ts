@@ -2,7 +2,7 @@ import type { Client } from "@quorate/core";
 import { describe, expect, test } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { failureOf } from "../../../../test/support/failures.ts";
-import { ownServer } from "../../../../test/support/own-server.ts";
+import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import { Queue } from "../../src/index.ts";
 import { drained, expectEmpty, taken } from "./support/taking.ts";
 
@@ -19,7 +19,7 @@ async function deleteIn(client: Client, directory: string, pattern = /^/): Promi
 
 describe("put() with a key", () => {
   test("adds nothing while the item is waiting, claimed, released or delayed, and adds again after the ack", async () => {
-    const client = await (await ownServer()).open();
+    const client = await (await zookeeperForTest()).open();
     const queue = new Queue<number>(client, path);
     expect(await queue.put(1, { key })).toEqual(added);
     for (const delayMs of [0, 1]) {
@@ -38,7 +38,7 @@ describe("put() with a key", () => {
   });
 
   test("distinguishes any strings, and rejects other values, a longer key, and a key of putMany()", async () => {
-    const queue = new Queue<number>(await (await ownServer()).open(), path);
+    const queue = new Queue<number>(await (await zookeeperForTest()).open(), path);
     const keys = ["", ".", "..", "/", "a/b", "a%2Fb", "\u0000", "\ud800", "\ud801", "é", "e\u0301", "日".repeat(4_096)];
     for (const result of [added, duplicate]) {
       expect(await Promise.all(keys.map((one) => queue.put(1, { key: one })))).toEqual(keys.map(() => result));
@@ -52,7 +52,7 @@ describe("put() with a key", () => {
   });
 
   test("adds each key once from concurrent producers, and a duplicate does not fail its batch", async () => {
-    const { open } = await ownServer();
+    const { open } = await zookeeperForTest();
     const queues = [new Queue<number>(await open(), path), new Queue<number>(await open(), path)];
     const puts = queues.flatMap((queue) =>
       Array.from({ length: 300 }, (_, index) => queue.put(1, { key: `${index % 100}` })),
@@ -62,7 +62,7 @@ describe("put() with a key", () => {
   });
 
   test("does not block on a full queue if it is a duplicate, even after a blocked put", async () => {
-    const { open } = await ownServer();
+    const { open } = await zookeeperForTest();
     const client = await open();
     const options = { maxItems: 1 };
     const [queue, other] = [new Queue<number>(client, path, options), new Queue<number>(await open(), path, options)];
@@ -79,7 +79,7 @@ describe("put() with a key", () => {
   test.for(["before", "after"] as const)(
     "reports the item as added if the connection drops %s the transaction",
     async (when) => {
-      const { open, server } = await ownServer();
+      const { open, server } = await zookeeperForTest();
       const queue = new Queue<number>(await open(), path);
       await queue.put(0, { key: "first" });
       const lost = server.failNext({ when, op: "multi" });
@@ -88,7 +88,7 @@ describe("put() with a key", () => {
   );
 
   test("adds the item if another client deleted the key's item", async () => {
-    const client = await (await ownServer()).open();
+    const client = await (await zookeeperForTest()).open();
     const queue = new Queue<number>(client, path);
     await queue.put(1, { key });
     await deleteIn(client, "items");
@@ -99,7 +99,7 @@ describe("put() with a key", () => {
   });
 
   test("removes the other keys whose items another client deleted", async () => {
-    const client = await (await ownServer()).open();
+    const client = await (await zookeeperForTest()).open();
     await Promise.all(["a", "b", "c"].map((one) => new Queue(client, path).put(1, { key: one })));
     await deleteIn(client, "items");
     const queue = new Queue<number>(client, path);
@@ -110,7 +110,7 @@ describe("put() with a key", () => {
 });
 
 test("ack() succeeds after an operator deleted the key, and does not free the key of a later item", async () => {
-  const client = await (await ownServer()).open();
+  const client = await (await zookeeperForTest()).open();
   const queue = new Queue<number>(client, path);
   await queue.put(1, { key });
   const item = await taken(queue);
@@ -126,7 +126,7 @@ test("ack() succeeds after an operator deleted the key, and does not free the ke
 });
 
 test("ack() keeps the key if one of its writes fails, and reports that write's index", async () => {
-  const queue = new Queue<number>(await (await ownServer()).open(), path);
+  const queue = new Queue<number>(await (await zookeeperForTest()).open(), path);
   await queue.put(1, { key });
   const acking = (await taken(queue)).ack({ with: (effects) => effects.delete("/missing") });
   expect(await failureOf(acking)).toMatchObject({ code: "NO_NODE", index: 0 });
@@ -134,7 +134,7 @@ test("ack() keeps the key if one of its writes fails, and reports that write's i
 });
 
 test("a dead letter frees its key, and stays a dead letter if it is retried while the key is taken", async () => {
-  const client = await (await ownServer()).open();
+  const client = await (await zookeeperForTest()).open();
   const queue = new Queue<number>(client, path);
   await queue.put(1, { key });
   await (await taken(queue)).deadLetter({ reason: "broken" });

@@ -1,7 +1,7 @@
 import { describe, expect, test, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { failureOf } from "../../../../test/support/failures.ts";
-import { ownServer } from "../../../../test/support/own-server.ts";
+import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import { Queue } from "../../src/index.ts";
 import { ItemIndex } from "../../src/queue/item-index.ts";
 import { putLegacy } from "./support/stored-items.ts";
@@ -15,7 +15,7 @@ describe.for([
   ["does not know", {}],
 ] as const)("when the client %s a small jute.maxbuffer", ([, options]) => {
   test("the largest item that put() accepts can be claimed, delayed, dead-lettered and retried", async () => {
-    const { open } = await ownServer({ maxRequestBytes });
+    const { open } = await zookeeperForTest({ maxRequestBytes });
     const queue = new Queue<Uint8Array>(await open(options), path, { codec: "bytes" });
     let size = maxRequestBytes - 800;
     expect(await failureOf(queue.put(new Uint8Array(size)))).toMatchObject({ code: "TOO_LARGE" });
@@ -32,7 +32,7 @@ describe.for([
   });
 
   test("concurrent puts are split into batches that fit, in order", async () => {
-    const { open } = await ownServer({ maxRequestBytes });
+    const { open } = await zookeeperForTest({ maxRequestBytes });
     const queue = new Queue<string>(await open(options), path);
     const values = Array.from({ length: 200 }, (_, index) => String(index).padEnd(300));
     await Promise.all(values.map((value) => queue.put(value)));
@@ -40,7 +40,7 @@ describe.for([
   });
 
   test("a stored item that is too large to write again is delivered, and does not block later items", async () => {
-    const { open } = await ownServer({ maxRequestBytes });
+    const { open } = await zookeeperForTest({ maxRequestBytes });
     const client = await open(options);
     const queue = new Queue<string>(client, path, { codec: "text" });
     for (const data of ["a".repeat(maxRequestBytes - 80), "b".repeat(maxRequestBytes - 80), "small"]) {
@@ -54,7 +54,7 @@ describe.for([
 });
 
 test("an item beyond the nesting limit is rejected by put(), and dead-lettered by a consumer", async () => {
-  const { open } = await ownServer();
+  const { open } = await zookeeperForTest();
   const client = await open();
   const deep = `${"[".repeat(5_000)}${"]".repeat(5_000)}`;
   const queue = new Queue(client, path);
@@ -66,7 +66,7 @@ test("an item beyond the nesting limit is rejected by put(), and dead-lettered b
 });
 
 test("list() rejects and suggests a lower limit when the decoded values are too large in total", async () => {
-  const { open } = await ownServer();
+  const { open } = await zookeeperForTest();
   const client = await open();
   const wide = `[${"[],".repeat(300_000)}0]`;
   for (let item = 0; item < 4; item++) await new Queue(client, path, { codec: "text" }).put(wide);
@@ -79,7 +79,7 @@ test("list() rejects and suggests a lower limit when the decoded values are too 
 });
 
 test("a new item wakes only one of many waiting take() calls", async () => {
-  const { server, open } = await ownServer();
+  const { server, open } = await zookeeperForTest();
   const queue = new Queue<number>(await open(), path);
   const takers = Array.from({ length: 200 }, () => queue.take());
   await eventually(() => server.leaks().watches.length === 2);
@@ -94,7 +94,7 @@ test("a new item wakes only one of many waiting take() calls", async () => {
 });
 
 test("a small put() proceeds when a larger one ahead of it is aborted", async () => {
-  const { open } = await ownServer();
+  const { open } = await zookeeperForTest();
   const client = await open();
   const queue = new Queue<number>(client, path, { maxItems: 3 });
   await queue.putMany([1, 2]);
@@ -109,7 +109,7 @@ test("a small put() proceeds when a larger one ahead of it is aborted", async ()
 });
 
 test("aborting many waiting puts rejects them all and leaves the queue usable", async () => {
-  const { open } = await ownServer();
+  const { open } = await zookeeperForTest();
   const queue = new Queue<number>(await open(), path, { maxItems: 1 });
   await queue.put(0);
   const stop = new AbortController();

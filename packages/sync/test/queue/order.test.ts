@@ -3,7 +3,7 @@ import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { expect, test, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { failureOf } from "../../../../test/support/failures.ts";
-import { ownServer } from "../../../../test/support/own-server.ts";
+import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import { Queue } from "../../src/index.ts";
 import { QueueClock } from "../../src/queue/clock.ts";
 import { drained } from "./support/taking.ts";
@@ -26,7 +26,7 @@ const schema: StandardSchemaV1<number> = {
 const valuesOf = async (queue: Queue<number>): Promise<unknown[]> => (await queue.list()).map(({ value }) => value);
 
 test.for([{}, { schema }, { schema, maxItems: 6 }])("puts enter in the order of their calls: %#", async (options) => {
-  const queue = new Queue<number>(await (await ownServer()).open(), path, options);
+  const queue = new Queue<number>(await (await zookeeperForTest()).open(), path, options);
   const [, first, , second] = await Promise.all([
     queue.putMany([9, 8, 7]),
     queue.put(6, { key: "key" }),
@@ -38,7 +38,7 @@ test.for([{}, { schema }, { schema, maxItems: 6 }])("puts enter in the order of 
 });
 
 test("a put() that is invalid, or aborted during its validation, does not block later puts", async () => {
-  const queue = new Queue<number>(await (await ownServer()).open(), path, { schema });
+  const queue = new Queue<number>(await (await zookeeperForTest()).open(), path, { schema });
   const stop = new AbortController();
   const first = queue.put(2, { key: "key" });
   const invalid = failureOf(queue.put(13, { key: "key" }));
@@ -54,7 +54,7 @@ test("a put() that is invalid, or aborted during its validation, does not block 
 });
 
 test("puts reject when the client closes during a validation that never ends", async () => {
-  const client = await (await ownServer()).open();
+  const client = await (await zookeeperForTest()).open();
   const queue = new Queue<number>(client, path, { schema });
   const puts = Promise.all([0, 1].map((value) => failureOf(queue.put(value))));
   await queue.size();
@@ -63,7 +63,7 @@ test("puts reject when the client closes during a validation that never ends", a
 });
 
 test("a put() keeps its position when an earlier put with its key is aborted while the clock is read", async () => {
-  const client = await (await ownServer()).open();
+  const client = await (await zookeeperForTest()).open();
   const queue = new Queue<number>(client, path);
   const stop = new AbortController();
   const read = vi.spyOn(QueueClock.prototype, "read").mockImplementationOnce(function (this: QueueClock, session) {
@@ -85,7 +85,7 @@ test("a put() keeps its position when an earlier put with its key is aborted whi
 });
 
 test("a blocked put() proceeds while another Queue's earlier putMany() does not fit", async () => {
-  const client = await (await ownServer()).open();
+  const client = await (await zookeeperForTest()).open();
   const newQueue = (): Queue<number> => new Queue<number>(client, path, { maxItems: 3 });
   const waiting = (count: number) =>
     eventually(async () => (await client.exists(`${path}/waiting`))?.numChildren === count);

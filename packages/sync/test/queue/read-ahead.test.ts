@@ -2,7 +2,7 @@ import { setImmediate } from "node:timers/promises";
 import { type Client, connect } from "@quorate/core";
 import { EmbeddedServer, FaultProxy } from "@quorate/testing";
 import { expect, test, vi } from "vitest";
-import { ownServer } from "../../../../test/support/own-server.ts";
+import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import { Queue } from "../../src/index.ts";
 import { parseItemName } from "../../src/queue/item-name.ts";
 import { stopClock } from "./support/stop-clock.ts";
@@ -38,7 +38,7 @@ test.for([
 });
 
 test("put() reads the directory once for each item when the caller waits between puts", async () => {
-  const { open } = await ownServer();
+  const { open } = await zookeeperForTest();
   const client = await open();
   const queue = new Queue<number>(client, path);
   const putAndWait = async (value: number): Promise<void> => {
@@ -52,7 +52,7 @@ test("put() reads the directory once for each item when the caller waits between
 });
 
 test("put() names its item after the new directory when the old one was replaced since the previous put", async () => {
-  const { open } = await ownServer();
+  const { open } = await zookeeperForTest();
   const [client, operator] = [await open(), await open()];
   const advance = stopClock();
   const queue = await busyQueue(client);
@@ -67,7 +67,7 @@ test("put() names its item after the new directory when the old one was replaced
 });
 
 test("put() reads the directory again when the caller has blocked the event loop since the previous put", async () => {
-  const { open } = await ownServer();
+  const { open } = await zookeeperForTest();
   const client = await open();
   const advance = stopClock();
   const queue = await busyQueue(client);

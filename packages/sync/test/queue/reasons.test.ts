@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { failureOf } from "../../../../test/support/failures.ts";
-import { ownServer } from "../../../../test/support/own-server.ts";
+import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import { Queue } from "../../src/index.ts";
 import { putLegacy } from "./support/stored-items.ts";
 import { expectEmpty, taken } from "./support/taking.ts";
@@ -14,7 +14,7 @@ describe("failed.list() returns the reason", () => {
     ["no reason", undefined, undefined],
     ["a long reason, which is truncated between characters", "😀".repeat(1_000_000), `${"😀".repeat(511)}…`],
   ])("of deadLetter() with %s", async ([, reason, expected]) => {
-    const client = await (await ownServer()).open();
+    const client = await (await zookeeperForTest()).open();
     const queue = new Queue(client, path);
     await queue.put(1);
     await (await taken(queue)).deadLetter({ reason });
@@ -22,7 +22,7 @@ describe("failed.list() returns the reason", () => {
   });
 
   test("of the release() that dead-letters the item", async () => {
-    const queue = new Queue(await (await ownServer()).open(), path, { maxAttempts: 2 });
+    const queue = new Queue(await (await zookeeperForTest()).open(), path, { maxAttempts: 2 });
     await queue.put(1);
     await (await taken(queue)).release({ delayMs: 1, reason: "first" });
     await (await taken(queue)).release({ delayMs: 1, reason: "second" });
@@ -35,7 +35,7 @@ describe("failed.list() returns the reason", () => {
   });
 
   test("of an invalid item, and of an item whose consumer died", async () => {
-    const { open } = await ownServer();
+    const { open } = await zookeeperForTest();
     const [client, dying] = [await open(), await open()];
     const queue = new Queue(client, path, { maxAttempts: 1 });
     await queue.put("abandoned");
@@ -52,7 +52,7 @@ describe("failed.list() returns the reason", () => {
 });
 
 test("failed.retry() and failed.delete() delete the reason", async () => {
-  const client = await (await ownServer()).open();
+  const client = await (await zookeeperForTest()).open();
   const queue = new Queue(client, path);
   await queue.putMany([1, 2]);
   for (const reason of ["a", "b"]) await (await taken(queue)).deadLetter({ reason });
@@ -64,7 +64,7 @@ test("failed.retry() and failed.delete() delete the reason", async () => {
 });
 
 test("deadLetter() drops the reason if only the item fits into a request", async () => {
-  const client = await (await ownServer({ maxRequestBytes: 8_192 })).open({ maxRequestBytes: 8_192 });
+  const client = await (await zookeeperForTest({ maxRequestBytes: 8_192 })).open({ maxRequestBytes: 8_192 });
   const queue = new Queue<string>(client, path);
   await queue.put("a".repeat(6_500));
   await (await taken(queue)).deadLetter({ reason: "日".repeat(1_000) });
@@ -75,7 +75,7 @@ test("deadLetter() drops the reason if only the item fits into a request", async
 test.for([0, 1])(
   "release({ countAttempt: false, delayMs: %i }) keeps the attempt, even the last one",
   async (delayMs) => {
-    const queue = new Queue(await (await ownServer()).open(), path, { maxAttempts: 2 });
+    const queue = new Queue(await (await zookeeperForTest()).open(), path, { maxAttempts: 2 });
     await queue.put(1);
     const attempts: number[] = [];
     for (const countAttempt of [false, true, false, false, true]) {
@@ -89,7 +89,7 @@ test.for([0, 1])(
 );
 
 test("release() rejects an invalid reason or countAttempt, and the item is still held", async () => {
-  const queue = new Queue(await (await ownServer()).open(), path);
+  const queue = new Queue(await (await zookeeperForTest()).open(), path);
   await queue.put(1);
   const item = await taken(queue);
   for (const options of [{ reason: 5 }, { countAttempt: "no" }]) {

@@ -3,7 +3,7 @@ import { readAcl } from "@quorate/core";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { failureOf } from "../../../../test/support/failures.ts";
-import { ownServer } from "../../../../test/support/own-server.ts";
+import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import { Queue, type QueueItem, type QueueOptions, type QueueRunOptions } from "../../src/index.ts";
 import { expectEmpty } from "./support/taking.ts";
 
@@ -16,7 +16,7 @@ async function started<Value>(
   callback: (item: QueueItem<Value>) => unknown,
   { maxAttempts, ...options }: QueueRunOptions & Pick<QueueOptions, "maxAttempts"> = {},
 ) {
-  const own = await ownServer();
+  const own = await zookeeperForTest();
   const [client, observer] = [await own.open(), await own.open()];
   const queue = new Queue<Value>(observer, path);
   await queue.putMany(values);
@@ -169,7 +169,7 @@ test.for<[string, (item: QueueItem<number>) => Promise<void>, string]>([
 test.for(["release", "deadLetter"] as const)(
   "run() keeps the item if a caught %s() lacks permission",
   async (method) => {
-    const client = await (await ownServer()).open();
+    const client = await (await zookeeperForTest()).open();
     const queue = new Queue(client, path, { maxAttempts: 1 });
     await queue.put(1);
     await client.create(`${path}/failed`, null, { acl: readAcl });
@@ -200,7 +200,7 @@ test.for(["awaited", "not awaited"])("itemTimeoutMs ends an ack that hangs in `w
 });
 
 test("the loops of two clients in one process do not run the last attempts of two suspects together", async () => {
-  const { open } = await ownServer();
+  const { open } = await zookeeperForTest();
   const crashed = await open();
   for (const name of ["/a", "/b"]) {
     await new Queue(crashed, name).put(name);
@@ -242,7 +242,7 @@ test("itemTimeoutMs aborts item.signal, counts as a failure, and rejects the cal
 test("itemTimeoutMs follows fake timers that were installed before the server started", async () => {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
-  const { open } = await ownServer();
+  const { open } = await zookeeperForTest();
   const queue = new Queue(await open(), path, { maxAttempts: 1 });
   await queue.put("job");
   const stop = new AbortController();
@@ -295,7 +295,7 @@ test("run() rejects with NO_AUTH when an ack is forbidden, after the other items
 });
 
 test("run() processes all items if its concurrency exceeds the limit on ephemeral znodes", async () => {
-  const { open, warnings } = await ownServer();
+  const { open, warnings } = await zookeeperForTest();
   const observer = await open();
   await new Queue(observer, path).putMany(range(200));
   const { opened, open: proceed } = latch();
@@ -334,7 +334,7 @@ test.for<[unknown, string]>([
   [{ timeoutMs: 10 }, "did you mean itemTimeoutMs?"],
   [{ signal: true }, "signal must be an AbortSignal"],
 ])("run() rejects the options %j", async ([options, message]) => {
-  const { open } = await ownServer();
+  const { open } = await zookeeperForTest();
   const error = await failureOf(new Queue(await open(), path).run(() => {}, options as QueueRunOptions));
   expect(error).toMatchObject({ code: "INVALID_ARGUMENT", message: expect.stringContaining(message) });
 });

@@ -3,7 +3,7 @@ import { describe, expect, test, vi } from "vitest";
 import { beforeNextCommit } from "../../../../test/support/client/before-next-commit.ts";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { failureOf } from "../../../../test/support/failures.ts";
-import { ownServer } from "../../../../test/support/own-server.ts";
+import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import { Queue, type QueueItem } from "../../src/index.ts";
 import { drained, expectEmpty, taken } from "./support/taking.ts";
 
@@ -11,7 +11,7 @@ const path = "/jobs";
 
 /** A queue with one item, on a client that leaves all retries to the recipe. */
 async function setUp() {
-  const { server, open, warnings } = await ownServer();
+  const { server, open, warnings } = await zookeeperForTest();
   const client = await open({ retry: false });
   const queue = new Queue<number>(client, path);
   await queue.put(1);
@@ -85,7 +85,7 @@ test("put() reports an unknown outcome if it cannot read its marker after a lost
 });
 
 test("consume() waits at the limit on ephemeral znodes, where take() rejects", async () => {
-  const { open, warnings } = await ownServer();
+  const { open, warnings } = await zookeeperForTest();
   const long = `/${"q".repeat(200)}`;
   await new Queue(await open(), long).putMany(Array.from({ length: 40 }, (_, index) => index));
   const queue = new Queue(await open({ maxRequestBytes: 8_192 }), long);

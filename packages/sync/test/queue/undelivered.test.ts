@@ -2,7 +2,7 @@ import type { Client } from "@quorate/core";
 import { expect, test, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { failureOf } from "../../../../test/support/failures.ts";
-import { ownServer } from "../../../../test/support/own-server.ts";
+import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import { Queue } from "../../src/index.ts";
 import { taken } from "./support/taking.ts";
 
@@ -42,7 +42,7 @@ const stops: Record<string, (client: Client, queue: Queue) => Promise<unknown>> 
 };
 
 test.for(Object.entries(stops))("a claim that is in flight when %s does not count as an attempt", async ([, stop]) => {
-  const { open } = await ownServer();
+  const { open } = await zookeeperForTest();
   const observer = await open();
   const queue = new Queue(observer, path, { maxAttempts: 1 });
   await queue.put("job");
@@ -59,7 +59,7 @@ test.for(Object.entries(stops))("a claim that is in flight when %s does not coun
 });
 
 test("a delivered item counts as attempted when the client is closed", async () => {
-  const { open } = await ownServer();
+  const { open } = await zookeeperForTest();
   const [client, queue] = [await open(), new Queue(await open(), path)];
   await queue.put("job");
   await taken(new Queue(client, path));

@@ -13,6 +13,7 @@ import * as undici from "undici";
 import { Agent, Client, RetryAgent, request, fetch as undiciFetch } from "undici";
 import { beforeEach, describe, expect, inject, onTestFinished, test } from "vitest";
 import { eventually } from "../../../support/eventually.ts";
+import { testLogger } from "../../../support/logger.ts";
 import { refusingPort } from "../../../support/network/refusing-port.ts";
 import { certificateFor } from "../../../support/security/certificates.ts";
 
@@ -22,7 +23,7 @@ let ejections: string[];
 beforeEach(async () => {
   ejections = [];
   const warn = (message: string): void => void (message.includes("ejecting") && ejections.push(message));
-  const logger = { debug() {}, info() {}, warn, error() {} };
+  const logger = testLogger({ warn });
   const client = await connect(inject("zookeeper").members[0] as string, { logger });
   registry = new ServiceRegistry(client, { basePath: `/registry-${randomUUID()}` });
   return () => client.close();

@@ -5,7 +5,6 @@ import { once } from "node:events";
 import http from "node:http";
 import https from "node:https";
 import net, { type AddressInfo } from "node:net";
-import { setTimeout as sleep } from "node:timers/promises";
 import tls from "node:tls";
 import { Worker } from "node:worker_threads";
 import { type Client, connect } from "@quorate/core";
@@ -17,6 +16,7 @@ import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest"
 import { refusingPort } from "../../../support/network/refusing-port.ts";
 import { skipWithout } from "../../../support/process/platform.ts";
 import { certificateFor } from "../../../support/security/certificates.ts";
+import { sleep } from "../../../support/sleep.ts";
 
 /** Longer than the dispatcher's limit for a TCP handshake, and shorter than undici's connect timeout. */
 const delayMs = 1_600;

@@ -3,6 +3,7 @@ import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import type { FakeDriver } from "../../../../../test/support/fake/fake-driver.ts";
 import { openClient } from "../../../../../test/support/fake/open-client.ts";
 import { flushMicrotasks, rejection, trackSettled } from "../../../../../test/support/fake/turns.ts";
+import { testLogger } from "../../../../../test/support/logger.ts";
 import type { Client } from "../../../src/client/client.ts";
 import type { KeepMode } from "../../../src/recipe/keep-alive/options.ts";
 import { EphemeralNode } from "../../../src/recipe/keep-alive.ts";
@@ -18,7 +19,7 @@ beforeEach(async () => {
   vi.useFakeTimers();
   logged = [];
   const log = (message: string): void => void logged.push(message);
-  const logger = { debug() {}, info() {}, warn: log, error: log };
+  const logger = testLogger({ warn: log, error: log });
   ({ client, driver } = await openClient({ logger, readOnly: true, sessionTimeoutMs: 30_000 }));
 });
 

@@ -1,5 +1,5 @@
 import { expect, it, vi } from "vitest";
-import { silentLogger } from "../../../src/diagnostics/logger.ts";
+import { testLogger } from "../../../../../test/support/logger.ts";
 import { warnIfUncommitted } from "../../../src/recipe/lease/fenced-transaction.ts";
 import type { Lease, LeaseTransaction } from "../../../src/recipe/lease/lease.ts";
 import { BorrowedLease } from "../../../src/recipe/lease/lease-view.ts";
@@ -17,7 +17,7 @@ function newLease(): NodeLease {
 /** The warnings of a new client that checks this lease twice. */
 function warningsFor(lease: Pick<Lease, "assertHeld">): unknown[] {
   const warn = vi.fn();
-  const client = { logger: { ...silentLogger, warn } };
+  const client = { logger: testLogger({ warn }) };
   warnIfUncommitted(lease, "lock /a", client);
   warnIfUncommitted(lease, "lock /a", client);
   return warn.mock.calls.flat();

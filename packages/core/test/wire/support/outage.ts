@@ -1,4 +1,5 @@
-import { seededRandom, sleep } from "../../../../../test/sweep/support/virtual-time.ts";
+import { sleep } from "../../../../../test/support/sleep.ts";
+import { seededRandom } from "../../../../../test/sweep/support/virtual-time.ts";
 import { wireDriver } from "../../../src/wire/wire-driver.ts";
 import { type Listener, MemoryNetwork } from "./memory-network.ts";
 import { open } from "./open-session.ts";

@@ -3,9 +3,9 @@ import { Group } from "@quorate/liveness";
 import { Mutex, Semaphore } from "@quorate/lock";
 import { AtomicCounter, CountDownLatch, DoubleBarrier, Queue } from "@quorate/sync";
 import type { EmbeddedServer } from "@quorate/testing";
-import { expect, test } from "vitest";
+import { beforeEach, expect, test } from "vitest";
 import { eventually } from "../../../../../test/support/eventually.ts";
-import { useClient } from "../../../../../test/support/use-server.ts";
+import { zookeeperForTest } from "../../../../../test/support/zookeeper.ts";
 import { Inspection } from "../../../src/inspection/inspection.ts";
 import type { ItemKind } from "../../../src/view.ts";
 import { Reader } from "../support/reader.ts";
@@ -15,15 +15,14 @@ let client: Client;
 let inspection: Inspection;
 let reader: Reader;
 
-useClient(
-  async (scene, use) => {
-    ({ server, client } = scene);
-    await client.create("/app");
-    inspection = use(await Inspection.open(client, { path: "/app" }));
-    reader = use(new Reader(inspection));
-  },
-  { scope: "test" },
-);
+beforeEach(async () => {
+  const zookeeper = await zookeeperForTest({ listen: true });
+  server = zookeeper.server;
+  client = await zookeeper.open();
+  await client.create("/app");
+  inspection = zookeeper.use(await Inspection.open(client, { path: "/app" }));
+  reader = zookeeper.use(new Reader(inspection));
+});
 
 const uuid = "0b0e5c1e-3b1f-4c6a-9d55-6f1f0c9a7e11";
 const ephemeral = { mode: "ephemeral", parents: true } as const;

@@ -1,6 +1,7 @@
 import { connect, type TlsOptions } from "@quorate/core";
 import { EmbeddedServer } from "@quorate/testing";
 import { expect, test, vi } from "vitest";
+import { testLogger } from "../../../../../test/support/logger.ts";
 import { makeCertificates } from "../../../../../test/support/security/certificates.ts";
 import { Inspection } from "../../../src/inspection/inspection.ts";
 import { Reader } from "../support/reader.ts";
@@ -30,7 +31,7 @@ test("a tls function supplies a renewed certificate to the next poll", async () 
 
 test("a poll warns and uses the last valid options while the key does not match the certificate", async () => {
   await using server = await startServer();
-  const logger = { debug() {}, info() {}, warn: vi.fn(), error() {} };
+  const logger = testLogger({ warn: vi.fn() });
   await using client = await connect(server.connectString, { tls: valid, logger });
   let tls = valid;
   await using inspection = await Inspection.open(client, { tls: () => tls });

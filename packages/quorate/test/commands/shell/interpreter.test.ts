@@ -1,8 +1,9 @@
 import { type Client, connect } from "@quorate/core";
 import { EmbeddedServer } from "@quorate/testing";
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi } from "vitest";
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { eventually } from "../../../../../test/support/eventually.ts";
 import { skipWithout } from "../../../../../test/support/process/platform.ts";
+import { zookeeperForFile } from "../../../../../test/support/zookeeper.ts";
 import { commandGroups } from "../../../src/cli/command-table.ts";
 import { Output } from "../../../src/cli/output.ts";
 import { Interpreter } from "../../../src/commands/shell/interpreter.ts";
@@ -13,11 +14,12 @@ let client: Client;
 let shell: Interpreter;
 let output = "";
 
-beforeAll(async () => {
-  server = await EmbeddedServer.start();
-});
-
-afterAll(() => server.close());
+zookeeperForFile(
+  (zookeeper) => {
+    server = zookeeper.server;
+  },
+  { checkLeaks: false },
+);
 
 beforeEach(async () => {
   client = await connect(server.connectString);

@@ -1,0 +1,6 @@
+import type { Logger } from "@quorate/core";
+
+/** A logger that calls the given functions for their levels, and discards the other levels. */
+export function testLogger<Levels extends Partial<Logger>>(levels: Levels): Logger & Levels {
+  return { debug() {}, info() {}, warn() {}, error() {}, ...levels };
+}
