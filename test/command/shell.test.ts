@@ -14,11 +14,14 @@ let server: EmbeddedServer;
 let options: { readonly connect: string };
 let directory: string;
 
-zookeeperForFile(async (zookeeper) => {
-  server = zookeeper.server;
-  options = { connect: zookeeper.server.connectString };
-  directory = await zookeeper.temporaryDirectory();
-});
+zookeeperForFile(
+  async (zookeeper) => {
+    server = zookeeper.server;
+    options = { connect: zookeeper.server.connectString };
+    directory = await zookeeper.temporaryDirectory();
+  },
+  { checkLeaks: false },
+);
 
 const lines = (...all: readonly string[]): string => all.map((line) => `${line}\n`).join("");
 

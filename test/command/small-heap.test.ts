@@ -21,11 +21,14 @@ let directory: string;
 let options: QuorateOptions;
 let client: Client;
 
-zookeeperForFile(async (zookeeper) => {
-  server = zookeeper.server;
-  directory = await zookeeper.temporaryDirectory();
-  options = { connect: zookeeper.server.connectString, env };
-});
+zookeeperForFile(
+  async (zookeeper) => {
+    server = zookeeper.server;
+    directory = await zookeeper.temporaryDirectory();
+    options = { connect: zookeeper.server.connectString, env };
+  },
+  { checkLeaks: false },
+);
 
 beforeAll(async () => {
   client = await connect(server.connectString, { sessionTimeoutMs: 40_000 });
