@@ -28,7 +28,8 @@ test("close() opens no session on Keeper while the client is disconnected", asyn
   const client = await open();
   server.readOnly(true);
   server.dropConnections();
-  await eventually(() => client.state !== "connected");
+  // An attempt that is in flight would open a session.
+  await eventually(() => client.state !== "connected" && server.stats.connections === 0);
   server.readOnly(false);
   await client.close();
   expect((await open()).session.id).toBe(2n);

@@ -1,4 +1,4 @@
-import { type Client, connect } from "@quorate/core";
+import { type Client, connect, wireDriver } from "@quorate/core";
 import type { EmbeddedServer } from "@quorate/testing";
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { type } from "arktype";
@@ -13,6 +13,8 @@ import { ConfigWatcher, type InvalidConfig } from "../../src/index.ts";
 
 const schema = z.object({ port: z.number(), tags: z.array(z.string()).default([]) });
 const path = "/config/app";
+/** Each poll advances fake timers by its interval. */
+const frozen = { interval: 0 };
 
 let zookeeper: ZooKeeperFixture;
 let server: EmbeddedServer;
@@ -20,7 +22,7 @@ let client: Client;
 let other: Client;
 
 beforeEach(async () => {
-  zookeeper = await zookeeperForTest({ listen: true });
+  zookeeper = await zookeeperForTest();
   server = zookeeper.server;
   client = await zookeeper.open();
   other = await zookeeper.open();
@@ -95,14 +97,14 @@ describe("ConfigWatcher.open()", () => {
     ["client", "CLOSED"],
   ])("stops waiting and removes its watch when ended by: %s", async (how, code) => {
     const controller = new AbortController();
-    const own = await connect(server.connectString);
+    const own = await zookeeper.open();
     // Freeze time until the watch is set.
     if (how === "timeoutMs") vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
     onTestFinished(() => void vi.useRealTimers());
     const opening = failureOf(
       ConfigWatcher.open(own, path, { signal: controller.signal, ...(how === "timeoutMs" && { timeoutMs: 30 }) }),
     );
-    await expect.poll(() => server.stats.watches).toBe(1);
+    await expect.poll(() => server.stats.watches, frozen).toBe(1);
     if (how === "timeoutMs") vi.advanceTimersByTime(30);
     if (how === "signal") controller.abort(new Error("enough"));
     if (how === "client") await own.close();
@@ -125,7 +127,7 @@ describe("ConfigWatcher.open()", () => {
     // A slow server may cause other warnings.
     const ofConfig = (): string[] => warnings.filter((message) => message.startsWith("config "));
     await expect
-      .poll(ofConfig)
+      .poll(ofConfig, frozen)
       .toEqual([`config ${path}: ${reason}; waiting for a value, because there is no default`]);
     vi.advanceTimersByTime(30);
     expect(await opening).toMatchObject({ code: "TIMEOUT", message: expect.stringMatching(`: ${reason}$`), path });
@@ -372,7 +374,8 @@ describe("an open ConfigWatcher", () => {
 
 test("ConfigWatcher reads and writes under a chroot", async () => {
   await other.create(path, '{"port": 1}', { parents: true });
-  await using rooted = await connect(`${server.connectString}${path}`);
+  const driver = wireDriver({ transport: server.transport });
+  await using rooted = await connect(`${server.connectString}${path}`, { driver });
   await using config = await ConfigWatcher.open(rooted, "/", { schema });
   await config.set({ port: 3 });
   expect(await stored()).toEqual({ port: 3 });
