@@ -2,7 +2,6 @@ import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { beforeEach, describe, expect, test } from "vitest";
 import * as z from "zod";
-import {} from "../../../../test/support/zookeeper.ts";
 import { ConfigTree, ConfigWatcher } from "../../src/index.ts";
 import { temporaryDirectory } from "../support/temporary-directory.ts";
 import { type Fixture, readers, revokeRead, sessionTimeoutMs, withConfig } from "./fixture.ts";

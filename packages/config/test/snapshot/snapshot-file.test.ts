@@ -2,7 +2,6 @@ import { chmod, mkdir, readdir, readFile, stat, writeFile } from "node:fs/promis
 import { join } from "node:path";
 import { beforeEach, describe, expect, test } from "vitest";
 import { skipWithout } from "../../../../test/support/process/platform.ts";
-import {} from "../../../../test/support/zookeeper.ts";
 import type { ConfigSnapshotError } from "../../src/errors.ts";
 import { type Binding, SnapshotFile, type SnapshotNode } from "../../src/live/snapshot.ts";
 import { temporaryDirectory } from "../support/temporary-directory.ts";
