@@ -8,8 +8,6 @@ beforeAll(() => {
   const worker = Reflect.get(globalThis, "__vitest_worker__") as Partial<WorkerGlobalState> | undefined;
   for (const { id, evaluated, exports } of worker?.evaluatedModules?.idToModuleMap.values() ?? []) {
     if (!evaluated || !/\/packages\/[^/]+\/src\/.*\.ts$/.test(id)) continue;
-    // An earlier file of this worker may have converted the module.
-    if (Object.getOwnPropertyDescriptor(exports, Object.keys(exports)[0] ?? "")?.get === undefined) continue;
     for (const [name, value] of Object.entries(exports))
       Object.defineProperty(exports, name, { value, writable: true });
     // V8 stores these objects as hash tables, and gives them fast properties when it enumerates them as prototypes.
