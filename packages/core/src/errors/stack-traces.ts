@@ -1,10 +1,10 @@
-/** Creates an error without a stack trace, whose capture is most of an error's cost. */
-export function withoutStack<E extends Error>(create: () => E): E {
+/** The errors that `action` creates have no stack trace, whose capture is most of an error's cost. */
+export function withoutStack<T>(action: () => T): T {
   const { stackTraceLimit } = Error;
   // An assignment would throw under --frozen-intrinsics.
   Reflect.set(Error, "stackTraceLimit", 0);
   try {
-    return create();
+    return action();
   } finally {
     Reflect.set(Error, "stackTraceLimit", stackTraceLimit);
   }
