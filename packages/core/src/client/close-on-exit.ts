@@ -1,3 +1,4 @@
+import { ignoreError } from "../errors/ignore-error.ts";
 import { afterExitListeners } from "../runtime/after-exit-listeners.ts";
 import { sharedState } from "../runtime/realm.ts";
 import { isSimulated } from "../time/simulation-scope.ts";
@@ -32,6 +33,7 @@ export function closeOnExit(handler: ExitHandler): () => void {
   };
 }
 
+/** Ignores errors, which would change the exit code, and skip the other clients. */
 function closeAll(): void {
   const deadline = realTimers.performance.now() + exitTimeoutMs;
   // The leases of all clients end before any session is closed. If an abort listener calls process.exit(), this
@@ -45,13 +47,4 @@ function closeAll(): void {
     Atomics.wait(neverNotified, 0, 0, 1);
   }
   for (const steps of closing) ignoreError(() => steps.return?.());
-}
-
-/** An error during the exit would change the exit code, and skip the other clients. */
-function ignoreError<T>(action: () => T): T | undefined {
-  try {
-    return action();
-  } catch {
-    return undefined;
-  }
 }

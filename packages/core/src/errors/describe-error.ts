@@ -1,4 +1,5 @@
 import { isError } from "../runtime/realm.ts";
+import { ignoreError } from "./ignore-error.ts";
 
 /** Getters can generate an endless chain of causes. */
 const maxVisits = 20_000;
@@ -63,7 +64,8 @@ function describeLink(value: unknown, maxLength: number, traversal: Traversal, d
   const code = read(value, "code");
   const codeText = typeof code === "string" || typeof code === "number" ? String(code) : "";
   // The number of a DOMException is a legacy alias of its name.
-  const hasCode = codeText !== "" && attempt(() => Object.prototype.toString.call(value)) !== "[object DOMException]";
+  const hasCode =
+    codeText !== "" && ignoreError(() => Object.prototype.toString.call(value)) !== "[object DOMException]";
   const members = depth < maxDepth && traversal.visits < maxVisits ? membersOf(value) : [];
   traversal.visits += members.length * maxMembers;
   const memberTexts = members
@@ -88,7 +90,7 @@ function summaryOf(value: unknown, maxLength: number): string {
   if (Object(value) !== value) return String(value);
   const message = read(value, "message");
   if (typeof message === "string" && message !== "") return message;
-  const summary = attempt(() => {
+  const summary = ignoreError(() => {
     const name = read(value, "name");
     if (isError(value) && typeof name === "string") return knownFieldsOf(message, maxLength) ?? name;
     const type = read(read(value, "constructor"), "name");
@@ -110,9 +112,9 @@ function knownFieldsOf(value: unknown, maxLength: number): string | undefined {
 /** The errors in an `AggregateError`, a `SuppressedError` or an array: one more than `maxMembers` at most. */
 function membersOf(value: unknown): unknown[] {
   if (read(value, "name") === "SuppressedError") return [read(value, "error"), read(value, "suppressed")];
-  const isArray = attempt(() => Array.isArray(value)) === true;
+  const isArray = ignoreError(() => Array.isArray(value)) === true;
   const errors = isArray ? value : read(value, "errors");
-  const count = attempt(() => (Array.isArray(errors) ? Math.min(errors.length, maxMembers + 1) : 0)) ?? 0;
+  const count = ignoreError(() => (Array.isArray(errors) ? Math.min(errors.length, maxMembers + 1) : 0)) ?? 0;
   const members = Array.from({ length: count }, (_, index) => read(errors, index));
   // The strings of a bare array need not be messages: they may be raw headers.
   return isArray ? members.filter((member) => Object(member) === member) : members;
@@ -142,15 +144,7 @@ function truncateMiddle(text: string, maxLength: number): string {
   return truncate(text, maxLength - tail.length) + tail;
 }
 
+/** Getters and proxies can throw. */
 function read(value: unknown, key: PropertyKey): unknown {
-  return attempt(() => (value as Readonly<Record<PropertyKey, unknown>> | undefined)?.[key]);
-}
-
-/** Getters, proxies and conversions can throw. */
-function attempt<T>(action: () => T): T | undefined {
-  try {
-    return action();
-  } catch {
-    return undefined;
-  }
+  return ignoreError(() => (value as Readonly<Record<PropertyKey, unknown>> | undefined)?.[key]);
 }
