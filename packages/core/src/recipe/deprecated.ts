@@ -6,7 +6,8 @@
 
 import { Notifier } from "../async/notifier.ts";
 import { ConnectionLossError } from "../errors/client-errors.ts";
-import type { Session } from "../session/session.ts";
+import { coreOf, type Session } from "../session/session.ts";
+import { retryInSession } from "./retry.ts";
 import {
   type ContenderNode,
   type EnqueueOptions,
@@ -268,8 +269,6 @@ export {
   /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
   confirmSession as untilCertain,
   /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
-  readOnOneConnection as uninterrupted,
-  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
   seenZxid,
 } from "./session-reads.ts";
 export {
@@ -370,3 +369,26 @@ export async function retryOnConnectionLoss<T>(request: () => Promise<T>): Promi
 /** @deprecated Use `retryInSession`. */
 // oxlint-disable-next-line typescript/no-deprecated -- an older name of the same function
 export const overLoss: typeof retryOnConnectionLoss = retryOnConnectionLoss;
+
+/**
+ * Runs related reads over a single connection. If the connection is lost in between, it runs all of them again.
+ * Throttling can still reorder them.
+ *
+ * @throws ServerError; the error that ended the session
+ * @deprecated Internal to Quorate, and not part of the recipe toolkit.
+ */
+export async function uninterrupted<T>(session: Session, read: () => Promise<T>): Promise<T> {
+  for (;;) {
+    await session.whenConnected();
+    let isInterrupted = false;
+    const off = coreOf(session).onSuspended(() => {
+      isInterrupted = true;
+    });
+    try {
+      const result = await retryInSession(session, read);
+      if (!isInterrupted) return result;
+    } finally {
+      off();
+    }
+  }
+}
