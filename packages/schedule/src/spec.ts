@@ -1,5 +1,5 @@
 import { InvalidArgumentError } from "@quorate/core";
-import { describeValue, invalidArgument, parseDurationMs, wallClockMs } from "@quorate/core/internal";
+import { describeValue, ignoreError, invalidArgument, parseDurationMs, wallClockMs } from "@quorate/core/internal";
 import { Cron } from "croner";
 import { instant } from "./wall-clock.ts";
 
@@ -100,11 +100,7 @@ const maxCronLength = 10_000;
  * time zone.
  */
 export function tryTimesOf(spec: ScheduleSpec): Times | undefined {
-  try {
-    return timesOf(spec, { op: "run" });
-  } catch {
-    return undefined;
-  }
+  return ignoreError(() => timesOf(spec, { op: "run" }));
 }
 
 function timesOfInterval(every: unknown, context: SpecContext): Times {

@@ -1,3 +1,4 @@
+import { ignoreError } from "../errors/ignore-error.ts";
 import { assertDepth, DecodedSize, sizes, valueLimits } from "./decoded-size.ts";
 
 /**
@@ -58,11 +59,7 @@ function endOfString(text: string, start: number): number {
 
 /** Like `parseJson()`, but returns undefined if the data is invalid. */
 export function tryParseJson(data: Uint8Array | string | null): unknown {
-  try {
-    return parseJson(typeof data === "string" ? data : Buffer.from(data ?? []).toString());
-  } catch {
-    return undefined;
-  }
+  return ignoreError(() => parseJson(typeof data === "string" ? data : Buffer.from(data ?? []).toString()));
 }
 
 /** The fields of a parsed value. Empty unless it is an object. */

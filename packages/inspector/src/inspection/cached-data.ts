@@ -1,6 +1,6 @@
 import { gunzipSync } from "node:zlib";
 import type { CachedNode } from "@quorate/core";
-import { isRevokedHolder, nodeName } from "@quorate/core/internal";
+import { ignoreError, isRevokedHolder, nodeName } from "@quorate/core/internal";
 import { barrierMarker } from "./layouts/barrier.ts";
 import { cachedDeadLetterData } from "./layouts/dead-letters.ts";
 import { shortenedEntry } from "./layouts/service.ts";
@@ -57,9 +57,5 @@ function has(data: Uint8Array, text: string): boolean {
 /** Curator can gzip its data. Returns undefined if the data is too large or corrupt. */
 function unpacked(data: Uint8Array): Uint8Array | undefined {
   if (data[0] !== 0x1f || data[1] !== 0x8b) return data;
-  try {
-    return gunzipSync(data, { maxOutputLength: maxEntryBytes });
-  } catch {
-    return undefined;
-  }
+  return ignoreError(() => gunzipSync(data, { maxOutputLength: maxEntryBytes }));
 }
