@@ -12,7 +12,7 @@ type Needs = Readonly<Record<string, Readonly<Record<string, Need>>>>;
  */
 export const needs: Readonly<Record<string, Needs>> = {
   native: {
-    "virtual-time/client/lost-responses": {
+    "virtual-time/client-and-lock/lost-responses": {
       // The request whose response should be lost is never sent.
       "a lost response to an applied request > a transaction reports outcome unknown and is applied once":
         "transactions",
@@ -76,7 +76,7 @@ export const needs: Readonly<Record<string, Needs>> = {
     },
   },
   "simulated-3.5": {
-    "virtual-time/client/lost-responses": {
+    "virtual-time/client-and-lock/lost-responses": {
       "a lost response to an applied request > a node watch is still armed and reports each change once":
         "persistent-watches",
       "a lost response to an applied request > a recursive watch is still armed and reports each change once":
