@@ -26,6 +26,18 @@ const cases: Record<string, Case> = {
       return () => new Queue(client, "/a", { maxItems: 2 }).put(2);
     },
   },
+  "the release of a changed queue item": {
+    first: /^exists \/a\/items\/./,
+    next: /^getData \/a\/claims\/./,
+    async prepare(client) {
+      const queue = new Queue(client, "/a");
+      await queue.put(1);
+      const item = await queue.take();
+      const [name] = await client.children("/a/items");
+      await client.set(`/a/items/${name}`, "2");
+      return () => item.release();
+    },
+  },
   "Barrier.remove()": {
     first: /^multi$/,
     next: /^exists \/a$/,

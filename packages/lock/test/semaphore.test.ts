@@ -46,6 +46,25 @@ describe("Semaphore", () => {
     expect(tree.children("/s/leases")).toEqual([]);
   });
 
+  it("acquire() keeps waiting after five expiries that each delete its queue znode", async () => {
+    const lease = await acquired(b, 3);
+    const acquiring = trackSettled(semaphoreOf(a).acquire());
+    for (let count = 0; count < 5; count++) {
+      await serveAll(a, b);
+      await vi.advanceTimersByTimeAsync(1_500);
+      await serveAll(a, b);
+      Object.assign(a.session, { lastRequest: "delete" });
+      expect(tree.children("/s/locks")).toHaveLength(1);
+      tree.delete(`/s/locks/${tree.children("/s/locks")[0]}`);
+      await Promise.all([a.session.endAtServer(), a.session.expire()]);
+      await a.session.connect();
+    }
+    await released(b, lease);
+    await serveAll(a, b);
+    expect(acquiring.state).toBe("done");
+    expect(tree.children("/s/leases")).toHaveLength(1);
+  });
+
   it("tryAcquire() creates no permits if only some of the requested ones are free", async () => {
     const lease = await acquired(a, 2);
     const trying = trackSettled(semaphoreOf(b).tryAcquire({ permits: 2 }));

@@ -91,6 +91,19 @@ describe("30 s after a failed deleteOwnNode(), the session", () => {
     expect(tree.paths).toEqual(["/", "/mine"]);
   });
 
+  it("keeps a znode that another session has replaced before the retry of a throttled sync", async () => {
+    const { session, tree } = opened.driver;
+    await failDelete("/mine");
+    await vi.advanceTimersByTimeAsync(30_000);
+    await session.respondWithError(ErrorCode.THROTTLED_OP);
+    await session.serve(1);
+    tree.delete("/mine");
+    tree.create("/mine", 1, 9n);
+    await vi.advanceTimersByTimeAsync(1_000);
+    await session.serve();
+    expect(tree.paths).toEqual(["/", "/mine"]);
+  });
+
   describe("on a server without getEphemerals", () => {
     beforeEach(async () => {
       await opened.driver.session.disconnect();
