@@ -14,14 +14,15 @@ import { syncScenarios } from "./sync.ts";
 
 export const scenarios: readonly Scenario[] = [
   ...clientScenarios,
-  ...lockScenarios,
-  ...nestedLockScenarios,
   ...leaderScenarios,
   ...shardsScenarios,
   ...livenessScenarios,
   ...configScenarios,
   ...registryScenarios,
   ...syncScenarios,
+  // The rest use AsyncLocalStorage. Before Node.js 24, that slows all later scenarios by a tenth.
+  ...lockScenarios,
+  ...nestedLockScenarios,
   ...queueScenarios,
   ...scheduleScenarios,
   ...drainScenarios,
