@@ -69,10 +69,10 @@ export class StripedLock {
 
   /**
    * Returns a multi-lock over the distinct mutexes of these keys. It is not reentrant: an owner that already holds one
-   * of them deadlocks.
+   * of them deadlocks. `maxPending` does not apply to it.
    */
   ofAll(keys: readonly string[]): MultiLock {
-    const { reentrant: _, handOffs: __, ...options } = this.#options;
+    const { reentrant: _, handOffs: __, maxPending: ___, ...options } = this.#options;
     return new MultiLock(this.#client, [...new Set(keys.map((key) => this.of(key).path))], options);
   }
 

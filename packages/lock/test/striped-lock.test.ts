@@ -45,7 +45,7 @@ it("acquire() excludes other clients from the key until the release", async () =
 });
 
 it("ofAll() locks the mutex of each key once", async () => {
-  const lock = new StripedLock(a.client, "/l", { stripes: 8, id: "mine", reentrant: true, handOffs: 2 });
+  const lock = new StripedLock(a.client, "/l", { stripes: 8, id: "mine", reentrant: true, handOffs: 2, maxPending: 1 });
   await served(lock.ofAll(["a", "b", "a"]).acquire());
   const holders = await served(Promise.all(["a", "b", "c"].map((key) => lock.of(key).holder())));
   expect(holders.map((holder) => holder?.id)).toEqual(["mine", "mine", undefined]);

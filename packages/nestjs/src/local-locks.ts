@@ -1,5 +1,6 @@
 import { type Lease, LeaseLostError, UnsupportedError } from "@quorate/core";
 import { validatePath } from "@quorate/core/internal";
+import { pendingLimit } from "@quorate/lock";
 import type { LockFactory } from "./lock-runner.ts";
 import { Turns } from "./turns.ts";
 
@@ -7,7 +8,7 @@ import { Turns } from "./turns.ts";
 export function localLocks(): LockFactory {
   const queues = new Map<string, Turns>();
   let lastToken = 0n;
-  return (path) => {
+  return (path, options) => {
     validatePath(path, "lock");
     const turns = queues.get(path) ?? new Turns();
     queues.set(path, turns);
@@ -15,6 +16,7 @@ export function localLocks(): LockFactory {
     return {
       path,
       turns,
+      limitPending: pendingLimit(queues, path, options),
       async run(callback) {
         const lease = localLease(path, fencingToken);
         try {

@@ -2,6 +2,7 @@ import { Inject } from "@nestjs/common";
 import type { ModulesContainer } from "@nestjs/core";
 import { InvalidArgumentError } from "@quorate/core";
 import {
+  checkInteger,
   checkOptions,
   defineOptions,
   invalidArgument,
@@ -9,14 +10,14 @@ import {
   resolveRunTimeoutMs,
   validatePath,
 } from "@quorate/core/internal";
-import type { ExclusiveLockOptions, LockRunOptions } from "@quorate/lock";
+import type { ExclusiveLockOptions, LockRunOptions, PendingOptions } from "@quorate/lock";
 import { onEachInstance } from "./container.ts";
 import { localLocks } from "./local-locks.ts";
 import { type LockedMethod, LockRunner } from "./lock-runner.ts";
 import { checkNotLazy, instanceMethod, methodName } from "./method.ts";
 import { defaultLogger } from "./options.ts";
 
-export interface WithLockOptions extends ExclusiveLockOptions, LockRunOptions {
+export interface WithLockOptions extends ExclusiveLockOptions, LockRunOptions, PendingOptions {
   /**
    * Milliseconds that a call waits for the lock before it rejects with TimeoutError. `runTimeoutMs` limits the
    * method itself. Default: no timeout.
@@ -41,6 +42,7 @@ const withLockOptions: OptionNames<WithLockOptions> = defineOptions({
   id: true,
   onSuspended: true,
   lockDelayMs: true,
+  maxPending: true,
   extraLockPatterns: true,
   admit: true,
 });
@@ -67,7 +69,7 @@ export const lockRunner: unique symbol = Symbol(
  * lost. A database transaction that a caller or an interceptor has begun has the same effect.
  *
  * The call rejects as `Mutex.run()` does: with the method's error, with LeaseLostError if the lock was lost before the
- * method ended, with TimeoutError, and with AbortedError if it outlasts shutdown.
+ * method ended, with TimeoutError or PendingLimitError, and with AbortedError if it outlasts shutdown.
  *
  * @param path the lock's path, or a function that computes it from the method's arguments. Encode arguments with
  *   `znodePath` of `@quorate/core`: `` (id: string) => znodePath`/locks/orders/${id}` ``
@@ -81,6 +83,8 @@ export function WithLock(
   checkOptions(options, withLockOptions, { op: "WithLock" });
   const { timeoutMs, runTimeoutMs: given, reentrant, ...lockOptions } = options;
   const runTimeoutMs = resolveRunTimeoutMs(given, { op: "WithLock" });
+  const { maxPending = Infinity } = lockOptions;
+  if (maxPending !== Infinity) checkInteger("maxPending", maxPending, { min: 1 }, { op: "WithLock" });
   if (reentrant !== undefined && typeof reentrant !== "boolean")
     throw invalidArgument("reentrant", "a boolean", reentrant, { op: "WithLock" });
   return (target, key, descriptor: PropertyDescriptor) => {

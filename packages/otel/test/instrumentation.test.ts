@@ -133,6 +133,16 @@ describe("a wait for a lock", () => {
     ]);
   });
 
+  it("is recorded as PENDING_LIMIT for each call that maxPending rejects", async () => {
+    await begin();
+    const mutex = new Mutex(client, "/locks/ledger", { maxPending: 1 });
+    await Promise.allSettled([1, 2, 3].map(() => mutex.run(() => {})));
+    expect(await exported.values("quorate.lease.wait.duration")).toContainEqual({
+      attributes: { "quorate.lease.kind": "lock", "error.type": "PENDING_LIMIT" },
+      value: 2,
+    });
+  });
+
   it("is recorded by lock kind, and by path only if metricPath returns one", async () => {
     await begin({ metricPath: ({ path }) => (path === "/locks/ledger" ? path : undefined) });
     await new Mutex(client, "/locks/ledger").run(() => {});

@@ -36,3 +36,9 @@ export async function leaveUnderLoad({ client, webPort }: Stage, running: Runnin
   running.kill("SIGTERM");
   await callers;
 }
+
+/** Sends a request to a sample that prints its `server.address()`. */
+export async function statusOf(running: RunningProcess): Promise<number> {
+  await running.waitForOutput(/port: \d+/);
+  return (await fetch(`http://127.0.0.1:${/port: (\d+)/.exec(running.stdout)?.[1]}`)).status;
+}

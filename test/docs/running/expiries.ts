@@ -8,6 +8,7 @@ import { Queue } from "@quorate/sync";
 import { expect } from "vitest";
 import { eventually } from "../../support/eventually.ts";
 import type { RunningProcess } from "../../support/process/running-process.ts";
+import { statusOf } from "./callers.ts";
 import type { Stage } from "./stage.ts";
 
 type Step = (stage: Stage, running: RunningProcess) => Promise<unknown>;
@@ -109,6 +110,8 @@ const serves = (name: string): Expiry =>
       expect((await fetch(`http://127.0.0.1:${instance?.port}/orders/17`, { method: "POST" })).ok).toBe(true);
     },
   });
+
+const responds: Step = (_, running) => eventually(async () => (await statusOf(running)) === 200);
 
 /** The sample leads, and handles a request at the address that it has proclaimed. */
 const leaderResponds: Step = ({ client }) =>
@@ -237,6 +240,7 @@ export const expiries: Readonly<Record<string, Expiry>> = {
     joins("/groups/workers/newcomer"),
     "/groups/workers/newcomer alive",
   ),
+  "docs/reference/locks.md#overload": { ready: responds, continues: responds },
   "docs/reference/locks.md#revocation": keeps("/locks/invoices/", requests()),
   "docs/reference/migrating.md#the-role-at-startup": keeps("/leaders/feed/", {
     ready: (_, running) => running.waitForOutput("started as a follower"),

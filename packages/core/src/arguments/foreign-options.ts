@@ -23,7 +23,7 @@ export const ignorableOptions: ReadonlySet<string> = words(`
  * without the delay, which is an option of the constructor.
  */
 const recipeOptions = words(`
-  onSuspended drainTimeoutMs minDurationMs httpServers reentrant handOffs lockDelayMs extraLockPatterns admit stripes
+  onSuspended drainTimeoutMs minDurationMs httpServers reentrant handOffs maxPending lockDelayMs extraLockPatterns admit stripes
   basePath onInvalid key scheme variables application applicationsPath by group protocol tag methods weight parameters
   cron timeZone every catchUp onOverlap onInterrupted historyLimit maxReruns count onError backoff rebalanceDelayMs
   initial layout promoteAfter lockPath blockSize maxItems maxAttempts concurrency itemTimeoutMs reason countAttempt

@@ -13,6 +13,8 @@ import { chain } from "./promises.ts";
 export class TimeoutExtension {
   /** Whether the timeout starts the extension. Otherwise the timeout ends the call immediately. */
   isEnabled = false;
+  /** Called at the timeout, ahead of `beforeStart`. */
+  onTimeout: (() => void) | undefined;
   /** Ends the call's current wait for another contender. */
   onStart: (() => void) | undefined;
   /** Delays the start for requests that may still serve the call. It must not reject. */
@@ -24,6 +26,7 @@ export class TimeoutExtension {
   }
 
   start(timeout: Error): void {
+    this.onTimeout?.();
     void chain(this.beforeStart?.(), () => {
       this.#timeout = timeout;
       this.onStart?.();

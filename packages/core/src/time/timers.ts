@@ -123,6 +123,17 @@ export function nextImmediate(): Promise<void> {
   return new Promise((resolve) => timers.setImmediate(resolve));
 }
 
+/**
+ * Delays a rejection that needed no I/O, so that a caller that retries in a loop does not block the event loop. It also
+ * resolves if a test never advances its fake timers.
+ */
+export function nextTimer(): Promise<void> {
+  return new Promise((resolve) => {
+    const timer = timers.setTimeout(resolve, 0);
+    if (hasFakeTimers() && !isSimulated()) realTimers.setTimeout(() => resolve(timers.clearTimeout(timer)), 0);
+  });
+}
+
 /** Whether `nextImmediate()` waits until a test advances its fake timers. That is never so while sockets are in use. */
 export function hasFakeImmediates(): boolean {
   return immediateSource().setImmediate !== realTimers.setImmediate && !isSimulated();

@@ -1,7 +1,7 @@
 /**
  * The two interfaces at which optional features wrap the basic lock in mutex.ts. From the outside in:
  *
- * - {@link Acquirer}, across sessions: reentrancy, then hand-offs or the basic acquirer.
+ * - {@link Acquirer}, across sessions: reentrancy, then `maxPending`, then hand-offs or the basic acquirer.
  * - {@link Attempt}, within one session: revocation, then lock delay, then `acquireLease()`.
  *
  * @module

@@ -1,0 +1,57 @@
+import { QuorateError } from "@quorate/core";
+import { checkInteger, nextTimer, onceAborted } from "@quorate/core/internal";
+import type { AttemptOptions } from "./mutex/layers.ts";
+
+export interface PendingOptions {
+  /**
+   * How many of this client's calls may be acquiring this path concurrently, across all objects with a limit. A further
+   * call sends no request, and rejects with PendingLimitError. An integer of at least 1, or `Infinity`. Default: no limit.
+   *
+   * A call counts until it holds the lock, times out or is aborted, so even a free lock rejects a larger burst.
+   * `tryAcquire()`, calls with `timeoutMs: 0` and reentrant calls under a held lock neither count nor are rejected.
+   */
+  readonly maxPending?: number | undefined;
+}
+
+/** The client already has `maxPending` calls that are acquiring this lock. Nothing was sent. Safe to retry. */
+export class PendingLimitError extends QuorateError {
+  static override readonly name: string = "PendingLimitError";
+  readonly code = "PENDING_LIMIT";
+}
+
+/** Calls `acquire`, or rejects with PendingLimitError if the call would wait and too many others are pending. */
+export type PendingLimit = <T>(call: AttemptOptions, acquire: () => Promise<T>) => Promise<T>;
+
+export const unlimited: PendingLimit = (_, acquire) => acquire();
+
+/** The pending calls by client and path. A path without any has no entry. */
+const pendingCalls = new WeakMap<object, Map<string, Set<AttemptOptions>>>();
+
+/**
+ * @param client any object; the limits with the same client and path share their count
+ * @throws InvalidArgumentError
+ * @internal
+ */
+export function pendingLimit(client: object, path: string, { maxPending = Infinity }: PendingOptions): PendingLimit {
+  if (maxPending === Infinity) return unlimited;
+  checkInteger("maxPending", maxPending, { min: 1 }, { op: "lock", path });
+  const byPath = pendingCalls.get(client) ?? new Map<string, Set<AttemptOptions>>();
+  pendingCalls.set(client, byPath);
+  return async (call, acquire) => {
+    if (!call.waits) return await acquire();
+    const pending = byPath.get(path) ?? new Set();
+    if (pending.size >= maxPending) {
+      await nextTimer();
+      const message = `acquire ${path}: this client has too many pending calls (maxPending is ${maxPending})`;
+      throw new PendingLimitError(message, { op: "acquire", path, retryable: true });
+    }
+    byPath.set(path, pending.add(call));
+    const leave = (): void => {
+      if (pending.delete(call) && pending.size === 0) byPath.delete(path);
+    };
+    // In an outage, `acquire` is still cleaning up long after the call's timeout or abort.
+    const offAbort = onceAborted(call.signal, leave);
+    if (call.extension !== undefined) call.extension.onTimeout = leave;
+    return await acquire().finally(leave).finally(offAbort);
+  };
+}
