@@ -103,6 +103,7 @@ async function compareOne(
     numbersOf,
     rivals = ["curator", "kazoo"],
     hasFloor,
+    warmUpRounds,
     instances = 0,
     lockDirectories = 0,
   }: Scenario,
@@ -136,7 +137,7 @@ async function compareOne(
   }
   // Consumer processes start cold.
   const factor = command === "distributed" ? 15 * warmUp : warmUp;
-  for (const host of hosts) await warmUpScenario(() => run(host), factor);
+  for (const host of hosts) await warmUpScenario(() => run(host), factor, warmUpRounds);
   const samples = await warmRounds(
     hosts.map((host) => () => run(host)),
     rounds,

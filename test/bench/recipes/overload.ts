@@ -1,9 +1,9 @@
 import { connect } from "@quorate/core";
 import { FaultProxy } from "@quorate/testing";
 import { markdownTable } from "markdown-table";
-import { formatFigure, measure } from "../measure.ts";
+import { formatFigure, measure, median } from "../measure.ts";
 import { type LibraryName, startHosts } from "./hosts.ts";
-import { formatJitShare, type JitSample, warmRounds, warmUpClient } from "./warm-up.ts";
+import { formatJitShare, type JitSample, jitShareOf, warmRounds, warmUpClient } from "./warm-up.ts";
 
 /** A host's result for `closedLoop` and `openLoop`. */
 export interface HoldRate extends JitSample {
@@ -19,8 +19,10 @@ export interface Overloaded {
   readonly capacity: number;
   /** Holds per second at each of `loads`. */
   readonly rates: readonly number[];
+  /** Holds per second at the highest load with `maxPending`, which only Quorate has. */
+  readonly boundedRate: number | undefined;
   /** The measurement of this row in which a JVM compiled the most. */
-  readonly leastWarm: JitSample;
+  readonly leastWarm: readonly JitSample[];
 }
 
 /** The calls per second, as multiples of the library's own capacity. */
@@ -35,6 +37,9 @@ const clients = 4;
 const lanes = 12;
 const workMs = 50;
 const timeoutMs = 1000;
+const maxPending = 3;
+/** Each rate is the median of this many rounds. */
+const rounds = 3;
 /** Holds count between these times. At twice the capacity, the first call times out after two timeouts. */
 const closedWindowMs = [1000, 6000];
 const openWindowMs = [3000, 10_000];
@@ -70,20 +75,22 @@ export async function measureOverload({
         for (const host of hosts.all) {
           const path = `${base}/${host.name}-${lock}-${addedMs}`;
           const workload = [clients, limit, workMs];
-          let leastWarm: JitSample = {};
+          let leastWarm: JitSample[] = [];
           const rateOf = async (command: string, ...numbers: number[]): Promise<number> => {
             const run = (): Promise<HoldRate> => host.ask(command, delayed, path, ...numbers);
-            const [[rate]] = (await warmRounds([run], 1, warmUp)) as [[HoldRate]];
-            if ((rate.jitShare ?? 0) >= (leastWarm.jitShare ?? 0)) leastWarm = rate;
-            return rate.holdsPerSecond;
+            const [samples = []] = await warmRounds([run], rounds, warmUp);
+            if (leastWarm.length === 0 || jitShareOf(samples) > jitShareOf(leastWarm)) leastWarm = samples;
+            return median(samples.map(({ holdsPerSecond }) => holdsPerSecond));
           };
           const capacity = await rateOf("closedLoop", lanes, ...workload, ...closedWindowMs);
-          const rates: number[] = [];
-          for (const load of loads) {
+          const rateAt = (load: number, ...bound: number[]): Promise<number> => {
             const intervalUs = Math.round(1e6 / (load * capacity));
-            rates.push(await rateOf("openLoop", intervalUs, timeoutMs, ...workload, ...openWindowMs));
-          }
-          results.push({ lock, library: host.name, roundTripMs, capacity, rates, leastWarm });
+            return rateOf("openLoop", intervalUs, timeoutMs, ...workload, ...openWindowMs, ...bound);
+          };
+          const rates: number[] = [];
+          for (const load of loads) rates.push(await rateAt(load));
+          const boundedRate = host.name === "quorate" ? await rateAt(Math.max(...loads), maxPending) : undefined;
+          results.push({ lock, library: host.name, roundTripMs, capacity, rates, boundedRate, leastWarm });
         }
       }
     }
@@ -95,13 +102,13 @@ export async function measureOverload({
 }
 
 export function overloadTable(results: readonly Overloaded[]): string {
-  const rows = results.map(({ lock, library, roundTripMs, capacity, rates, leastWarm }) => [
+  const rows = results.map(({ lock, library, roundTripMs, capacity, rates, boundedRate, leastWarm }) => [
     lock,
     library,
     roundTripMs.toFixed(1),
     formatFigure(capacity),
-    ...rates.map((rate) => `${Math.round((100 * rate) / capacity)}%`),
-    formatJitShare([leastWarm]),
+    ...[...rates, boundedRate].map((rate) => (rate === undefined ? "" : `${Math.round((100 * rate) / capacity)}%`)),
+    formatJitShare(leastWarm),
   ]);
   const head = [
     "Overload",
@@ -109,6 +116,7 @@ export function overloadTable(results: readonly Overloaded[]): string {
     "Round trip, ms",
     "Capacity, holds/s",
     ...loads.map((load) => `At ${load} times`),
+    `At ${Math.max(...loads)} times, maxPending: ${maxPending}`,
     "JIT busy",
   ];
   return markdownTable([head, ...rows], { align: head.map((_, index) => (index < 2 ? "l" : "r")) });

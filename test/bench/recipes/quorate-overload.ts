@@ -1,14 +1,14 @@
 /** The scenarios of `overload.ts`. A `limit` of 0 selects a mutex, and any other a semaphore with that limit. */
 import { TimeoutError } from "@quorate/core";
-import { Mutex, Semaphore } from "@quorate/lock";
+import { Mutex, PendingLimitError, Semaphore } from "@quorate/lock";
 import type { HoldRate } from "./overload.ts";
 import { clientsOf, inLanes, pause } from "./quorate-clients.ts";
 
 /** Calls a lock from several clients round-robin, and counts the holds that start between `rampMs` and `endMs`. */
 async function workload(servers: string, path: string, numbers: readonly number[]) {
-  const [clientCount = 0, limit = 0, workMs = 0, rampMs = 0, endMs = 0] = numbers;
+  const [clientCount = 0, limit = 0, workMs = 0, rampMs = 0, endMs = 0, maxPending] = numbers;
   const locks = (await clientsOf(servers, clientCount)).map((client) =>
-    limit === 0 ? new Mutex(client, path) : new Semaphore(client, path, { limit }),
+    limit === 0 ? new Mutex(client, path, { maxPending }) : new Semaphore(client, path, { limit, maxPending }),
   );
   const start = performance.now();
   const elapsedMs = (): number => performance.now() - start;
@@ -24,7 +24,7 @@ async function workload(servers: string, path: string, numbers: readonly number[
         if (elapsedMs() >= rampMs) holds++;
         await pause(workMs);
       } catch (error) {
-        if (!(error instanceof TimeoutError)) throw error;
+        if (!(error instanceof TimeoutError || error instanceof PendingLimitError)) throw error;
       }
     },
   };

@@ -27,6 +27,8 @@ export interface Scenario {
    * Without it, a round's rate would depend on how many containers were deleted since the previous round.
    */
   readonly lockDirectories?: number | "new";
+  /** The minimum number of rounds in the warm-up, for a scenario that is not steady after the usual time. */
+  readonly warmUpRounds?: number;
   /** The latency that a proxy adds to each round trip. */
   readonly delayMs?: number;
   /** Whether a bare socket also runs the scenario, as a lower bound for any client. */
@@ -72,8 +74,12 @@ interface Queued {
   readonly isLeased: boolean;
 }
 
-function queued({ producers, consumers, inFlight, count, isLeased }: Queued): Pick<Scenario, "command" | "numbers"> {
-  return { command: "queued", numbers: [producers, consumers, inFlight, count, isLeased ? 1 : 0] };
+/** In Node.js, the CPU time for each item falls by 40% over the first 4,000 items. */
+const warmUpItems = 8000;
+
+function queued({ producers, consumers, inFlight, count, isLeased }: Queued): Omit<Scenario, "name"> {
+  const numbers = [producers, consumers, inFlight, count, isLeased ? 1 : 0];
+  return { command: "queued", numbers, warmUpRounds: warmUpItems / count };
 }
 
 /** The numbers of `distributed` for 4 producers and 4 consumer processes, with 400 leased items in flight. */

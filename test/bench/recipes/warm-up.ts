@@ -18,11 +18,12 @@ export async function warmUpClient(host: Host, servers: string, base: string, fa
   await host.measure("cycles", servers, `${base}/warm-up-${host.name}`, [10, 20, 40, count, 0]);
 }
 
-/** Repeats a scenario's round for a fixed time. */
-export async function warmUpScenario(round: () => Promise<unknown>, factor: number): Promise<void> {
+/** Repeats a scenario's round for a fixed time, and at least `minRounds` times. `factor` multiplies both. */
+export async function warmUpScenario(round: () => Promise<unknown>, factor: number, minRounds = 0): Promise<void> {
   const end = performance.now() + scenarioMs * factor;
+  let done = 0;
   do await round();
-  while (performance.now() < end);
+  while (++done < minRounds * factor || performance.now() < end);
 }
 
 /**
@@ -55,6 +56,6 @@ export function formatJitShare(samples: readonly JitSample[]): string {
   return `${(100 * share).toFixed(0)}%${share > warmJitShare ? ", not warm" : ""}`;
 }
 
-function jitShareOf(samples: readonly JitSample[]): number {
+export function jitShareOf(samples: readonly JitSample[]): number {
   return median(samples.map(({ jitShare = 0 }) => jitShare));
 }
