@@ -1,4 +1,4 @@
-import { QuorateError } from "@quorate/core";
+import { type Client, QuorateError } from "@quorate/core";
 import { checkInteger, nextTimer, onceAborted } from "@quorate/core/internal";
 import type { AttemptOptions } from "./mutex/layers.ts";
 
@@ -35,8 +35,10 @@ const pendingCalls = new WeakMap<object, Map<string, Set<AttemptOptions>>>();
 export function pendingLimit(client: object, path: string, { maxPending = Infinity }: PendingOptions): PendingLimit {
   if (maxPending === Infinity) return unlimited;
   checkInteger("maxPending", maxPending, { min: 1 }, { op: "lock", path });
-  const byPath = pendingCalls.get(client) ?? new Map<string, Set<AttemptOptions>>();
-  pendingCalls.set(client, byPath);
+  // A proxy of a client has the same `closed`.
+  const key = (client as Partial<Client>).closed ?? client;
+  const byPath = pendingCalls.get(key) ?? new Map<string, Set<AttemptOptions>>();
+  pendingCalls.set(key, byPath);
   return async (call, acquire) => {
     if (!call.waits) return await acquire();
     const pending = byPath.get(path) ?? new Set();

@@ -53,6 +53,21 @@ describe.each(Object.entries(kinds))("maxPending of %s", (_, create) => {
     expect(await statesOf(...locks.map((one) => one.acquire()))).toEqual(["pending", "pending", "pending", "failed"]);
   });
 
+  it("counts a proxy of the client as that client", async () => {
+    const proxy = new Proxy(a.client, { get: (client, key) => Reflect.get(client, key) });
+    expect(await statesOf(lock().acquire())).toEqual(["pending"]);
+    await expect(create(proxy, "/l", 1).acquire()).rejects.toThrow(PendingLimitError);
+  });
+
+  it("rejects although a mock of setTimeout() never fires", async () => {
+    await statesOf(lock().acquire());
+    const { setTimeout } = globalThis;
+    Object.assign(globalThis, { setTimeout() {} });
+    const excess = lock().acquire();
+    Object.assign(globalThis, { setTimeout });
+    await expect(excess).rejects.toThrow(PendingLimitError);
+  });
+
   it("neither counts nor rejects a try", async () => {
     await outcomeOf(a, lock().acquire());
     const first = lock().tryAcquire();

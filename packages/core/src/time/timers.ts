@@ -130,7 +130,8 @@ export function nextImmediate(): Promise<void> {
 export function nextTimer(): Promise<void> {
   return new Promise((resolve) => {
     const timer = timers.setTimeout(resolve, 0);
-    if (hasFakeTimers() && !isSimulated()) realTimers.setTimeout(() => resolve(timers.clearTimeout(timer)), 0);
+    if (source().setTimeout === realTimers.setTimeout || isSimulated()) return;
+    realTimers.setTimeout(() => resolve(timers.clearTimeout(timer)), 0);
   });
 }
 
