@@ -48,7 +48,7 @@ if (options.trusted) {
       .filter(({ manifest }) => !existing.has(manifest.name))
       .map(
         ({ manifest }) =>
-          `trusted publishing cannot create ${manifest.name}: see "The first publish" in docs/internals/publishing.md`,
+          `trusted publishing cannot create ${manifest.name}: see "The first publish" in scripts/release/README.md`,
       ),
   );
 }

@@ -1,4 +1,4 @@
-# Publishes the packages with provenance when a version tag is pushed. docs/internals/publishing.md has the steps.
+# Publishes the packages with provenance when a version tag is pushed. scripts/release/README.md has the steps.
 # If a package does not exist on npm yet, the job fails before it publishes anything: trusted publishing cannot create a package.
 name: Release
 

@@ -87,7 +87,7 @@ describe("before the first publish", () => {
 
 describe("after the first publish", () => {
   beforeAll(async () => {
-    expect(await checkout.read("docs/internals/publishing.md")).toContain("node scripts/publish.mjs\n");
+    expect(await checkout.read("scripts/release/README.md")).toContain("node scripts/publish.mjs\n");
     // As after an interrupted run, the registry has one of the packages.
     const protocol = inject("tarballs").find(({ name }) => name === "@quorate/protocol") as Tarball;
     await checkout.run("npm", "publish", protocol.file, "--tag=latest", "--registry", registry.url);
