@@ -13,6 +13,26 @@ type Outcomes = Readonly<Record<string, string>>;
 /** The columns of the table in docs/reference/runtimes.md, in their order. */
 const columns: readonly Runtime[] = ["node-20", "node-22", "node-24", "node-26", "bun", "deno"];
 
+/** The table lists only exceptions, so these must work on every runtime. */
+const portable = [
+  "@quorate/core",
+  "@quorate/core, TLS",
+  "@quorate/lock",
+  "@quorate/leader",
+  "@quorate/shards",
+  "@quorate/liveness",
+  "@quorate/config",
+  "@quorate/sync",
+  "@quorate/schedule",
+  "@quorate/inspector",
+  "@quorate/registry",
+  "@quorate/registry/dubbo",
+  "@quorate/otel",
+  "@quorate/nestjs",
+  "@quorate/testing",
+  "quorate",
+];
+
 /** The table's column for a runtime: the first word of each cell, by package. */
 async function documented(runtime: Runtime): Promise<Outcomes> {
   const page = await readFile("docs/reference/runtimes.md", "utf8");
@@ -48,7 +68,7 @@ test.for(columns)("docs/reference/runtimes.md lists the packages that work on %s
   // If the binding is not installed, it cannot be compiled for another runtime.
   const { "@quorate/native": native, ...others } = await found(runtime);
   const { "@quorate/native": nativeDocumented, ...othersDocumented } = await documented(runtime);
-  expect(others).toEqual(othersDocumented);
+  expect(others).toEqual({ ...Object.fromEntries(portable.map((name) => [name, "yes"])), ...othersDocumented });
   if (isNativeExpected) expect(native).toBe(nativeDocumented);
 });
 
