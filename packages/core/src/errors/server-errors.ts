@@ -23,7 +23,8 @@ export class ServerError extends QuorateError {
     const { description, kind } = name === undefined ? unknownError : serverErrors[name];
     const call = [details.op, details.path].filter((part) => part !== undefined).join(" ");
     const position = details.index === undefined ? "" : `, operation ${details.index} of the transaction`;
-    const reason = details.reason === undefined ? "" : `: ${details.reason}`;
+    const implied = name === "NO_NODE" && details.op === "create" ? ": its parent does not exist" : "";
+    const reason = details.reason === undefined ? implied : `: ${details.reason}`;
     super(`${call || "request"}: ${description}${reason} (${serverCode}${position})`, {
       ...details,
       retryable: kind === "transient",
@@ -179,7 +180,9 @@ export function errorFromServer(serverCode: number, details: ServerErrorDetails 
     });
   }
   if (serverCode === ErrorCode.UNIMPLEMENTED) {
-    return new UnsupportedError(`${details.op ?? "request"}: this server does not implement the operation`, details);
+    const { op = "request" } = details;
+    const hint = op === "createTtl" ? "; ttlMs requires extendedTypesEnabled=true on the servers" : "";
+    return new UnsupportedError(`${op}: this server does not implement the operation${hint}`, details);
   }
   const name = errorName(serverCode);
   const { Class = ServerError } = name === undefined ? unknownError : serverErrors[name];

@@ -91,3 +91,8 @@ test("isPermanentError() recognizes an error from another copy of the packages b
   expect(error).not.toBeInstanceOf(QuorateError);
   expect(isPermanentError(error)).toBe(false);
 });
+
+it("UNIMPLEMENTED names extendedTypesEnabled only for a create with ttlMs", () => {
+  expect(errorFromServer(ErrorCode.UNIMPLEMENTED, { op: "createTtl" }).message).toContain("extendedTypesEnabled=true");
+  expect(errorFromServer(ErrorCode.UNIMPLEMENTED, { op: "addWatch" }).message).not.toContain("extendedTypesEnabled");
+});

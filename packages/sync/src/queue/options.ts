@@ -29,7 +29,7 @@ export interface QueueOptions<Value = unknown, Input = Value> {
    * exact only if all producers set it, and `failed.retry()` ignores it. Default: no limit.
    */
   readonly maxItems?: number | undefined;
-  /** Dead-letter after this many attempts; `run()` adds some after crashes. `Infinity` means never. Default 5. */
+  /** Attempts until dead-lettering, or `Infinity`. Only consumers use it; `run()` adds some after crashes. Default 5. */
   readonly maxAttempts?: number | undefined;
   /**
    * The ACL of every znode that the queue creates, including claims and missing parents. It must grant the read, write,
