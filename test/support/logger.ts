@@ -4,3 +4,7 @@ import type { Logger } from "@quorate/core";
 export function testLogger<Levels extends Partial<Logger>>(levels: Levels): Logger & Levels {
   return { debug() {}, info() {}, warn() {}, error() {}, ...levels };
 }
+
+/** The warnings of a program that conflicts with another version of itself. */
+export const mixedVersions: RegExp =
+  /also in use as|has used the spec|two calls of run|no "initial"|get no shards until/;

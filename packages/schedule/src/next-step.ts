@@ -65,8 +65,11 @@ export interface KnownControl extends Control {
 export type Step =
   /** There is nothing to do before this time, which may be Infinity, unless the pauses or triggers change. */
   | { readonly kind: "wait"; readonly until: number }
-  /** Nothing runs, but the state must be written to record skipped runs or a new spec. */
-  | { readonly kind: "note"; readonly state: ScheduleState; readonly warning?: string }
+  /**
+   * Nothing runs, but the state must be written to record skipped runs or a new spec. `rival` is the replaced spec as
+   * JSON, if another process has used it since this one joined.
+   */
+  | { readonly kind: "note"; readonly state: ScheduleState; readonly warning?: string; readonly rival?: string }
   /** The run starts after the state that records it has been written. `trigger` is the id of its trigger. */
   | { readonly kind: "run"; readonly at: Date; readonly trigger?: string | undefined; readonly state: ScheduleState };
 
@@ -129,7 +132,8 @@ function scheduledStep(state: ScheduleState, context: StepContext, control: Know
   if (times === undefined || first === undefined || first > end) {
     if (isSameSpec) return { kind: "wait", until: first ?? Number.POSITIVE_INFINITY };
     const settledUntil = instant(Math.max(settled, end));
-    return { kind: "note", state: { ...state, timetable: context.timetable, settledUntil } };
+    const rival = settled > context.since && state.timetable && { rival: JSON.stringify(state.timetable) };
+    return { kind: "note", state: { ...state, timetable: context.timetable, settledUntil }, ...rival };
   }
 
   const unpaused = without(times, pauseRanges(control, context));

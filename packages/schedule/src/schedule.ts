@@ -145,6 +145,12 @@ export class Schedule {
   async #run(callback: (run: ScheduledRun) => unknown, signal: AbortSignal): Promise<void> {
     const { path, id } = this;
     const client = this.#client;
+    const loops = loopsByClient.get(client) ?? new Map<string, AbortSignal>();
+    const key = `${path}\0${id}`;
+    if (loops.get(key)?.aborted === false) {
+      client.logger.warn(`schedule ${path}: two calls of run() share it, so each misses runs; give each its own path`);
+    }
+    loopsByClient.set(client, loops.set(key, signal));
     const participant = new Participant({ client, path, id, settings: this.#settings, callback, signal });
     const isAborted = (): boolean => signal.aborted;
     const runUntilAborted = async (): Promise<void> => {
@@ -162,6 +168,7 @@ export class Schedule {
       if (peekState(client) !== "closed") throw error;
       throw new ClosedError(`run ${path}: the client was closed`, { op: "run", path, cause: error });
     } finally {
+      if (loops.get(key) === signal) loops.delete(key);
       participant.close();
     }
   }
@@ -235,6 +242,9 @@ export class Schedule {
 }
 
 const maxIdLength = 100;
+
+/** The stop signal of each client's newest `run()`, by path and id. */
+const loopsByClient = new WeakMap<Client, Map<string, AbortSignal>>();
 
 /** Infinity is the same as no limit. @throws InvalidArgumentError */
 function resolveLimits(

@@ -113,6 +113,8 @@ class Planner {
   /** The keys of the members that were already reported as replaced by a newer member with the same id. */
   #replaced: ReadonlySet<string> = new Set();
   #isBlocked = false;
+  /** The other count that was last reported, while a member has it. */
+  #idleCount: number | undefined;
 
   constructor(client: Client, path: string, own: ContenderNode, writeOwn: () => Promise<Stat>) {
     this.#client = client;
@@ -134,6 +136,7 @@ class Planner {
       if (stored.plan !== undefined) await this.#write(stored, { count: stored.plan.count, shards: new Map() });
       return { blocker: count };
     }
+    this.#reportOtherCount(members, count);
     const eligible = (): Candidate[] => members.filter((member) => member.count === count);
     const previous: Plan = stored.plan?.count === count ? stored.plan : { count, shards: new Map() };
     const { probes = new Map() } = admit(eligible(), stored.plan);
@@ -205,6 +208,15 @@ class Planner {
     if (session.capabilities.has("transactions")) {
       await session.transaction().check(path).set(queue.directory, next, { version }).commit();
     } else await session.set(queue.directory, next, { version });
+  }
+
+  #reportOtherCount(members: readonly Candidate[], count: number): void {
+    const idleCount = members.find((member) => member.count !== count && !member.isLeaving)?.count;
+    if (idleCount !== undefined && idleCount !== this.#idleCount) {
+      const problem = `members with count ${idleCount} get no shards until those with count ${count} have left`;
+      this.#client.logger.warn(`shards ${this.#path}: ${problem}`);
+    }
+    this.#idleCount = idleCount;
   }
 
   #reportAbsences(previous: Plan, { shards, reservations = new Map<string, Reservation>() }: Plan): void {

@@ -5,14 +5,16 @@ import { ConfigWatcher } from "@quorate/config";
 import { connect } from "@quorate/core";
 import { ServiceRegistry } from "@quorate/registry";
 import { Schedule } from "@quorate/schedule";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { consume } from "../../../examples/feed-consumer/src/consumer.ts";
 import { orders as feed } from "../../../examples/feed-consumer/src/feed.ts";
 import { openLimits } from "../../../examples/hot-config/src/limits.ts";
 import { openDatabase } from "../../../examples/nightly-job/src/database.ts";
 import { makeReport } from "../../../examples/nightly-job/src/nightly-report.ts";
 import { partitionsOf, work } from "../../../examples/worker-pool/src/worker.ts";
+import { processLogger } from "../../../packages/core/src/diagnostics/default-logger.ts";
 import { eventually } from "../../support/eventually.ts";
+import { mixedVersions } from "../../support/logger.ts";
 import { RunningProcess } from "../../support/process/running-process.ts";
 import { keeps, surviveExpiry } from "./expiries.ts";
 import { Stage } from "./stage.ts";
@@ -160,5 +162,7 @@ test("every example is short-lived or has a test that expires its session", () =
 
 test.for(Object.entries(longRunning))("examples/%s continues its work after its session expires", async ([, run]) => {
   await using stage = await Stage.open();
+  using warn = vi.spyOn(processLogger(), "warn");
   await run(stage);
+  expect(warn.mock.calls.map(([message]) => message).join()).not.toMatch(mixedVersions);
 });

@@ -7,6 +7,7 @@ import { Shards } from "@quorate/shards";
 import { Queue } from "@quorate/sync";
 import { expect } from "vitest";
 import { eventually } from "../../support/eventually.ts";
+import { mixedVersions } from "../../support/logger.ts";
 import type { RunningProcess } from "../../support/process/running-process.ts";
 import { statusOf } from "./callers.ts";
 import type { Stage } from "./stage.ts";
@@ -37,6 +38,7 @@ export async function surviveExpiry(
     await continues(stage, running);
   };
   expect(await Promise.race([survive(), running.result]), "the sample exited").toBeUndefined();
+  expect(running.stdout + running.stderr).not.toMatch(mixedVersions);
 }
 
 /** A sample that watches: it prints `shows` after `change`. */
