@@ -79,6 +79,9 @@ export type Step =
  */
 const graceMs = 60_000;
 
+/** `since` is estimated for each step, so a time that this process has settled can appear to follow it. */
+const sinceErrorMs = 1_000;
+
 /** A time that is further ahead of the server clock than this was written with a wrong clock. */
 export const maxAheadMs = 5_000;
 
@@ -132,7 +135,8 @@ function scheduledStep(state: ScheduleState, context: StepContext, control: Know
   if (times === undefined || first === undefined || first > end) {
     if (isSameSpec) return { kind: "wait", until: first ?? Number.POSITIVE_INFINITY };
     const settledUntil = instant(Math.max(settled, end));
-    const rival = settled > context.since && state.timetable && { rival: JSON.stringify(state.timetable) };
+    const rival = settled > context.since + sinceErrorMs &&
+      state.timetable && { rival: JSON.stringify(state.timetable) };
     return { kind: "note", state: { ...state, timetable: context.timetable, settledUntil }, ...rival };
   }
 

@@ -136,3 +136,8 @@ describe("nextStep() with a changed spec", () => {
     expect(summarize(step)).toEqual(["run 03:00", "03:00 running"]);
   });
 });
+
+it("nextStep() does not report its own write as a rival, although its estimate of the join time has changed", () => {
+  const context = contextAt("02:10", { timetable: { every: "2h" }, since: time("02:10").getTime() - 1 });
+  expect(nextStep(stateOf("02:10"), context)).not.toHaveProperty("rival");
+});

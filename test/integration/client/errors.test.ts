@@ -207,6 +207,7 @@ describe("other server errors", () => {
   test("create() with ttlMs rejects with UnsupportedError on servers with default settings", async () => {
     const path = `${await ownPath(client)}/ttl`;
     const error = await failureOf(client.create(path, secret, { ttlMs: 1000 }));
+    expect(error.message).toContain("extendedTypesEnabled");
     expect(error).toBeInstanceOf(UnsupportedError);
     expect(error).toMatchObject({ code: "UNSUPPORTED", op: "create", path });
     expect(loggedText(error)).not.toContain(secret);
