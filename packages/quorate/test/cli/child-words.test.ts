@@ -1,0 +1,59 @@
+import { readFile, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import type { EmbeddedServer } from "@quorate/testing";
+import { beforeEach, expect, test } from "vitest";
+import { skipWithout } from "../../../../test/support/process/platform.ts";
+import { zookeeperForFile } from "../../../../test/support/zookeeper.ts";
+import { Call, call } from "../support/call.ts";
+
+let server: EmbeddedServer;
+let directory: string;
+
+zookeeperForFile(async (zookeeper) => {
+  server = zookeeper.server;
+  directory = await zookeeper.temporaryDirectory();
+  for (const name of ["job", "npm"])
+    await writeFile(join(directory, name), `#!/bin/sh\nprintf %s "$*" > "${directory}/args"\n`, { mode: 0o755 });
+});
+beforeEach(() => skipWithout("POSIX commands"));
+
+const wordsOf = (line: string): string[] => line.split(" ").map((word) => word.replace(/^\.\//, `${directory}/`));
+const report = (effect: string): string => `in the command to run, ${effect}; put that whole command after --\n`;
+
+test.each([
+  ["./job -n 10 x", "x", "-n applies to quorate"],
+  ["./job x -n10", "x", "-n applies to quorate"],
+  ["./job -qn 10 x", "x", "-q applies to quorate, and -n applies to quorate"],
+  ["./job --id=hush x", "x", "--id applies to quorate"],
+  ["./job --id -hush x", "x", "--id applies to quorate"],
+  ["./job -- --full", "--full", "-- applies to quorate"],
+  ["./npm run migrate -- --dry-run", "run migrate -- --dry-run", "-- applies to npm"],
+  ["env ./npm test unit -- --bail", "test unit -- --bail", "-- applies to npm"],
+  ["./npm run migrate -- -- --dry-run", "run migrate -- --dry-run", "-- applies to quorate"],
+  ["./npm install -- --omit=dev", "install --omit=dev", "-- applies to quorate"],
+  ["-- ./job -n 10 -- x", "-n 10 -- x", undefined],
+  ["--id x -n 2 ./job x -5", "x -5", undefined],
+  ["./job 5s --timeout 5s --try", "5s", undefined],
+])("lock --quiet /l %s passes on '%s', and warns: %s", async (line, args, effect) => {
+  const result = await call(wordsOf(`lock --quiet /l ${line}`), server);
+  expect(result).toEqual({ status: 0, stdout: "", stderr: effect === undefined ? "" : `warning: ${report(effect)}` });
+  expect(await readFile(join(directory, "args"), "utf8")).toBe(args);
+});
+
+test("a long option at the end gets a note, except with --json", async () => {
+  expect((await call(wordsOf("lock /l ./job --try"), server)).stderr).toMatch(/^in the command to run, --try applies/);
+  expect((await call(wordsOf("lock /l ./job --json"), server)).stderr).not.toContain("command to run");
+});
+
+test.each(["lead /e", "register orders", "schedule /s --every 1d", "queue work /q", "dev --port 0"])(
+  "%s warns of an option that it takes from its command",
+  async (line) => {
+    const running = new Call(wordsOf(`${line} ./job -q`), server);
+    await running.says(`warning: ${report("-q applies to quorate")}`);
+    if (/^(schedule|queue)/.test(line)) {
+      await expect.poll(() => server.leaks().watches).not.toEqual([]);
+      running.interrupt();
+    }
+    await running.result;
+  },
+);
