@@ -161,3 +161,10 @@ test.skipIf(!isInstalled("fish"))("fish completes commands and paths", async () 
     return true;
   });
 });
+
+test("completes the ids of a service after --drain and --enable", async () => {
+  for (const id of ["a-1", "a-2", "b", "a$(x)"]) await client.create(`/cold/orders/${id}`, null, { parents: true });
+  expect(await offered(["services", "orders", "--base", "/cold", "--drain", "a"])).toEqual(["a-1", "a-2"]);
+  expect(await offered(["services", "--base", "/cold", "orders", "--enable", ""])).toEqual(["a-1", "a-2", "b"]);
+  expect(await offered(["services", "--drain", ""])).toEqual([]);
+});

@@ -3,6 +3,7 @@
 export * from "../deprecated.ts";
 export { jobIdIn } from "../job-id.ts";
 export type { ConfigFormat, Item, Problem } from "../view.ts";
+export { setEnabled } from "./changes/set-enabled.ts";
 export { type Checked, checkTree } from "./diagnosis/check-tree.ts";
 export { serverProblems } from "./diagnosis/diagnose.ts";
 export { configFormats, formatOfName, formatsOfText, storedFormats } from "./formats/detect-format.ts";

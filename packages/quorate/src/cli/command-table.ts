@@ -90,7 +90,7 @@ export const commandGroups: readonly CommandGroup[] = [
       },
       {
         name: "services",
-        summary: "Show services and their instances",
+        summary: "Show services, or drain an instance",
         load: async () => (await import("../commands/services.ts")).services(),
       },
       {

@@ -1,7 +1,7 @@
 import type { Service, ServiceInstance } from "@quorate/registry";
-import type { Command } from "commander";
-import { type Connected, serverCommand, setConnectedAction } from "../cli/command.ts";
-import { ExitStatus } from "../cli/exit-status.ts";
+import { type Command, Option } from "commander";
+import { awaitWrite, type Connected, serverCommand, setConnectedAction } from "../cli/command.ts";
+import { CommandError, ExitStatus, UsageError } from "../cli/exit-status.ts";
 import type { Run } from "../cli/run.ts";
 import { safeLine } from "../cli/safe-text.ts";
 import { inBatches } from "../cli/subtree.ts";
@@ -10,6 +10,9 @@ import { formatDuration, isoTime, timeOfDay, wallClockMs } from "../cli/time.ts"
 interface Options {
   readonly watch?: true;
   readonly base: string;
+  readonly drain?: string;
+  readonly enable?: string;
+  readonly force?: true;
 }
 
 export function services(): Command {
@@ -17,21 +20,29 @@ export function services(): Command {
     {
       name: "services",
       arguments: [["[name]", "a service; all if omitted"]],
-      summary: "Show services and their instances",
+      summary: "Show services, or drain an instance",
       details:
-        "Also lists services registered by Apache Curator's ServiceDiscovery. Exits with status 1 if the named service has no instances.",
+        "Also lists services registered by Apache Curator's ServiceDiscovery. Exits with status 1 if the named service has no instances. --drain and --enable exit with status 3 for an unknown id. Without --force, draining the last enabled instance exits with status 4.",
       examples: [
         ["services", "list services with their instance counts"],
         ["services orders", "list the instances of one service"],
         ["services orders --watch", "watch instances join and leave until Ctrl-C"],
+        ["services orders --drain orders-2", "stop the calls to one instance, until --enable"],
       ],
     },
     (own) =>
       own
         .option("-w, --watch", "watch for changes until Ctrl-C")
+        .addOption(new Option("--drain <id>", "make callers stop picking an instance").conflicts(["watch", "enable"]))
+        .addOption(new Option("--enable <id>", "make callers pick a drained instance again").conflicts("watch"))
+        .option("--force", "with --drain, also drain the last enabled instance")
         .option("--base <path>", "base path of the registry", "/services"),
   );
-  return setConnectedAction<[string?], Options>(command, async (run, [name], { watch, base }) => {
+  return setConnectedAction<[string?], Options>(command, async (run, [name], { watch, base, ...change }) => {
+    const id = change.drain ?? change.enable;
+    if (id !== undefined && name === undefined) throw new UsageError("--drain and --enable need the service's name");
+    // A lagging server could miss the drain of another instance.
+    if (id !== undefined) await run.client.sync(base, { signal: run.signal, quorum: true });
     const { ServiceRegistry } = await import("@quorate/registry");
     const onInvalid = ({ path }: { readonly path: string }): void =>
       run.out.warn(`${safeLine(path)} is not a valid instance; skipped`);
@@ -39,10 +50,23 @@ export function services(): Command {
     if (name === undefined)
       return await (watch === true ? run.out.withoutProgress(watchNames(run, registry)) : showNames(run, registry));
     await using service = await registry.discover(name, { signal: run.signal });
+    if (id !== undefined) return await drainOrEnable(run, service, id, change);
     if (watch !== true) return await showInstances(run, service.instances);
     run.out.note(`watching ${safeLine(name)}; press Ctrl-C to stop`);
     return await run.out.withoutProgress(watchInstances(run, service));
   });
+}
+
+async function drainOrEnable(run: Connected, service: Service, id: string, options: Partial<Options>): Promise<void> {
+  const { setEnabled } = await import("@quorate/inspector/parts");
+  const enabled = options.enable !== undefined;
+  const path = service.instances.find((one) => one.id === id)?.path;
+  if (path === undefined) throw new CommandError(`${service.name} has no instance ${id}`, ExitStatus.noNode);
+  const isLast = service.instances.every((one) => one.enabled === (one.path === path));
+  if (isLast && !enabled && options.force !== true)
+    throw new CommandError(`${id} is the last enabled instance; use --force to drain it`, ExitStatus.conflict);
+  await awaitWrite(setEnabled(run.client, path, enabled, undefined, { signal: run.signal }), "whether it was changed");
+  run.out.applied({ path, id, enabled }, () => run.out.line(`${safeLine(id)} is ${enabled ? "enabled" : "drained"}`));
 }
 
 type Registry = InstanceType<typeof import("@quorate/registry")["ServiceRegistry"]>;

@@ -1,9 +1,8 @@
 import type { ExpectedVersion } from "@quorate/config";
-import { BadVersionError, type Client, InvalidArgumentError, NoNodeError } from "@quorate/core";
-import { backoffMs, describeType, ErrorCode, hex, invalidArgument, parentPath, pause } from "@quorate/core/internal";
-import { type CallOptions, compareAndSet, readNewest, withDeadline } from "@quorate/core/recipe";
+import { type Client, InvalidArgumentError } from "@quorate/core";
+import { describeType, hex, invalidArgument, parentPath } from "@quorate/core/internal";
+import { type CallOptions, withDeadline } from "@quorate/core/recipe";
 import { revokeContender } from "@quorate/lock";
-import { entryWithEnabled } from "@quorate/registry";
 import { pauseSchedule, readSchedule, resumeSchedule, triggerSchedule } from "@quorate/schedule";
 import type {
   Change,
@@ -11,16 +10,15 @@ import type {
   Item,
   ItemKind,
   ShownFailures,
-  ShownInstance,
   ShownParticipant,
   ShownSchedule,
 } from "../../view.ts";
 import type { ZnodeTree } from "../layouts/layout.ts";
-import { instanceOf } from "../layouts/service.ts";
 import { ChangeRefusedError } from "./change-refused-error.ts";
 import { edit, rollBack } from "./config-text.ts";
-import { conflict } from "./conflict.ts";
+import { conflict, isSameParticipant } from "./conflict.ts";
 import { deadLettersOf, discardAll, discardOne, retryAll, type Selection } from "./failed-items.ts";
+import { setEnabled } from "./set-enabled.ts";
 
 export interface ChangeContext {
   readonly client: Client;
@@ -70,7 +68,7 @@ export async function applyChange(context: ChangeContext, change: Change, option
       await assertScheduleAsShown(context, change, options);
       return void (await triggerSchedule(client, path, options));
     case "set-enabled":
-      return setEnabled(context, path, checked("enabled", change.enabled, "boolean"), shownIn(change), options);
+      return setEnabled(client, path, checked("enabled", change.enabled, "boolean"), shownIn(change), options);
     default:
       throw invalidArgument("do", "a known kind of change", (change as { readonly do?: unknown }).do, { op: "change" });
   }
@@ -131,46 +129,6 @@ async function askToHandOver(
     if (isOther) throw notHeld();
     if (!(await revokeContender(client, { path, fencingToken: stat?.czxid ?? -1n }, inner))) throw notHeld();
   });
-}
-
-/** An instance that often updates its payload causes version conflicts. */
-const maxAttempts = 50;
-const conflictBackoff = { initialMs: 2, maxMs: 50, jitter: 1 };
-
-function setEnabled(
-  { client }: ChangeContext,
-  path: string,
-  enabled: boolean,
-  shown: ShownInstance | undefined,
-  options: CallOptions,
-): Promise<void> {
-  const context = { op: "set-enabled", path };
-  return withDeadline(options, { ...context, client }, async (inner) => {
-    let expected = shown;
-    for (let failures = 0; failures < maxAttempts; failures++) {
-      const base = await readNewest(client, path, inner);
-      if (base === undefined) throw new NoNodeError(ErrorCode.NO_NODE, context);
-      // A restarted instance has the same path and version, and may have another address.
-      const stored = instanceOf({ path, ...base });
-      if (expected !== undefined && !(stored !== undefined && isSameInstance(stored, expected))) {
-        throw conflict(context.op, path, "the instance was changed or restarted in the meantime");
-      }
-      expected = stored;
-      const entry = Buffer.from(entryWithEnabled(path, base.data, enabled, base.stat.mzxid));
-      const result = await compareAndSet(client, path, base, entry, { ...inner, isIdempotent: true });
-      if (result.kind === "written") return;
-      await pause(backoffMs(failures, conflictBackoff), inner.signal);
-    }
-    throw new BadVersionError(ErrorCode.BAD_VERSION, context);
-  });
-}
-
-function isSameInstance(a: ShownInstance, b: ShownInstance): boolean {
-  return isSameParticipant(a, b) && a.address === b.address && a.enabled === b.enabled;
-}
-
-function isSameParticipant(a: ShownParticipant, b: ShownParticipant): boolean {
-  return a.session === b.session && a.sinceMs === b.sinceMs;
 }
 
 function shownIn<Shown extends object>({ shown }: { readonly shown?: Shown }): Shown | undefined {

@@ -6,8 +6,8 @@ import { type ConnectionOptions, connectOptionsOf } from "../../cli/connection.t
 import { findInvocation, optionBefore } from "./called-command.ts";
 
 /**
- * Adds the `complete` command, which prints completion scripts and serves their requests for commands, options, choices
- * and znode paths.
+ * Adds the `complete` command, which prints completion scripts and serves their requests for commands, options, choices,
+ * znode paths and instance ids.
  *
  * @param words the line to complete, ending with the incomplete word, or undefined if this is not a completion request
  */
@@ -18,13 +18,17 @@ export async function addCompletion(program: Command, words: readonly string[] |
     ...moveOptionsAfterCommand(program, words.slice(0, -1)),
     ...words.slice(-1),
   ]);
-  const path = command.registeredArguments.find((argument) => argument.name() === "path");
-  if (path === undefined) return;
-  // The completion library needs its candidates synchronously, so fetch them first.
-  const paths = await znodePaths(command, rest);
-  completion.commands.get(names.join(" "))?.argument("path", (offer) => {
-    for (const one of paths) offer(one, "");
-  });
+  const option = optionBefore(command, rest)?.name();
+  const isId = command.name() === "services" && (option === "drain" || option === "enable");
+  if (!isId && !command.registeredArguments.some((argument) => argument.name() === "path")) return;
+  // The completion library needs its candidates synchronously, so fetch them first. Completion must not print errors.
+  const found = await (isId ? instanceIds : znodePaths)(command, rest).catch(() => []);
+  const matches = found.filter((one) => one.startsWith(rest.at(-1) ?? "")).sort();
+  const offerAll = (offer: (value: string, description: string) => void): void => {
+    for (const one of matches.slice(0, maxCompletions)) offer(one, "");
+  };
+  if (isId) completion.commands.get("services")?.option(option, "", offerAll);
+  else completion.commands.get(names.join(" "))?.argument("path", offerAll);
 }
 
 /**
@@ -51,8 +55,7 @@ const maxCompletions = 500;
 const safeName = /^[\w.%+@~=,-]+$/;
 
 /**
- * Returns the znode paths that complete the last word. Returns none on a timeout or error, because completion must not
- * print messages.
+ * Returns the znode paths in the directory of the last word.
  *
  * @param command the invoked command
  * @param words the words after the command name, ending with the incomplete word
@@ -61,16 +64,14 @@ async function znodePaths(command: Command, words: readonly string[]): Promise<s
   const typed = words.at(-1) ?? "";
   if (!isArgument(command, words) || (typed !== "" && !typed.startsWith("/"))) return [];
   const parent = typed.slice(0, Math.max(1, typed.lastIndexOf("/"))) || "/";
-  try {
-    const names = await childrenOf(parent, optionsOf(command, words.slice(0, -1)));
-    const paths = names.filter((name) => safeName.test(name)).map((name) => joinPath(parent, name));
-    return paths
-      .filter((path) => path.startsWith(typed))
-      .sort()
-      .slice(0, maxCompletions);
-  } catch {
-    return [];
-  }
+  const names = await childrenOf(parent, optionsOf(command, words.slice(0, -1)));
+  return names.map((name) => joinPath(parent, name));
+}
+
+/** Returns the ids of the service that the line names. Its last two words are the option and the incomplete id. */
+async function instanceIds(command: Command, words: readonly string[]): Promise<readonly string[]> {
+  const [name] = command.parseOptions(words.slice(0, -2)).operands;
+  return name === undefined ? [] : childrenOf(joinPath(command.getOptionValue("base"), name), optionsOf(command, []));
 }
 
 function isArgument(command: Command, words: readonly string[]): boolean {
@@ -96,7 +97,7 @@ async function childrenOf(path: string, options: ConnectionOptions): Promise<rea
   const callOptions = { connectTimeoutMs: timeoutMs, signal };
   const client = await connect(options.connect, { ...(await connectOptionsOf(options)), ...callOptions });
   try {
-    return await client.children(path, { signal });
+    return (await client.children(path, { signal })).filter((name) => safeName.test(name));
   } finally {
     await client.close({ timeoutMs: 100 });
   }
