@@ -4,7 +4,7 @@ import type { Work } from "./progress.ts";
 
 /** The part of a `Run` that is needed to connect. */
 export interface ConnectContext {
-  readonly out: { progress<T>(what: string, work: Work<T>): Promise<T>; warn(text: string): void };
+  readonly out: { isAttended: boolean; progress<T>(what: string, work: Work<T>): Promise<T>; warn(text: string): void };
   readonly signal: AbortSignal;
 }
 

@@ -18,6 +18,8 @@ export class Output {
   readonly isTerminal: boolean = isatty(process.stdout.fd);
   readonly colors: Colors;
   readonly isQuiet: boolean;
+  /** Whether a person reads the notes. In a script, a hint about a possible typo would repeat with every run. */
+  readonly isAttended: boolean;
   readonly #progress: Progress | undefined;
   readonly #showsLog: boolean;
   /** The warnings of the last minute. */
@@ -28,6 +30,7 @@ export class Output {
   constructor({ json = false, quiet = false }: { json?: boolean; quiet?: boolean } = {}, isLongRunning = false) {
     this.isJson = json;
     this.isQuiet = quiet;
+    this.isAttended = process.stderr.isTTY && !json && !quiet;
     // With --json, programs parse stderr for errors, so show progress and the log only on a terminal.
     const isForPeople = !json || isatty(process.stderr.fd);
     this.#showsLog = isForPeople && isLongRunning;
@@ -203,6 +206,7 @@ export function toJson(value: unknown, indent?: number, replaceString = (text: s
   return JSON.stringify(value, replacer, indent);
 }
 
+/** Omits the advice for a program whose path is invalid. */
 export function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
+  return error instanceof Error ? error.message.replace("; encode keys with the znodePath tag", "") : String(error);
 }

@@ -20,7 +20,7 @@ export function alive(): Command {
       arguments: [["<path>", "a group's directory, or the znode of one process"]],
       summary: "List the live members of a group",
       details:
-        "Lists the ephemeral children of the path, or the path itself if it is ephemeral. Exits with status 1 if there are none.",
+        "Lists the ephemeral children of the path, or the path itself if it is ephemeral. Exits with status 1 if there are none. Members with a TTL are not listed, because they look like persistent znodes.",
       examples: [
         ["alive /groups/workers", "list the members, oldest first"],
         ["alive /groups/workers --watch --grace 5s", "watch members join and leave; dead after 5 s"],
@@ -71,24 +71,31 @@ async function show({ client, out, signal }: Connected, path: string): Promise<n
     ]);
     await out.table(["ID", "FOR", "SESSION", "DATA"], rows);
   }
+  // A stat does not distinguish a TTL znode from a persistent one.
+  const mayHaveTtl = nodes.length > 1 || nodes.some(({ stat }) => stat.dataLength + stat.version > 0);
+  if (mayHaveTtl && living.length === 0 && !out.isJson) out.note("members with a TTL are not listed; use 'quorate ls'");
   return status;
 }
 
 async function watchMembers({ client, out, signal }: Connected, path: string, { grace }: Options): Promise<void> {
   const { watchAlive } = await import("@quorate/liveness");
   const stat = await client.exists(path, { signal });
-  const mode = stat !== undefined && kindOf(stat) === "ephemeral" ? "node" : "children";
-  const changes = watchAlive(client, path, { mode, signal, ...(grace === undefined ? {} : { graceMs: grace }) });
   const paint: Record<Liveness["status"], (text: string) => string> = {
     alive: out.colors.green,
     suspected: out.colors.yellow,
     dead: out.colors.red,
   };
-  await out.withoutProgress(async () => {
-    for await (const { path: at, status } of changes) {
+  const report = async (mode: "node" | "children"): Promise<void> => {
+    let isMember = mode === "children" || stat !== undefined;
+    for await (const { path: at, status, stat: seen } of watchAlive(client, path, { mode, signal, graceMs: grace })) {
+      isMember ||= seen !== undefined && kindOf(seen) === "ephemeral";
+      if (!isMember) continue;
       const now = wallClockMs();
       const text = `${out.colors.dim(timeOfDay(now))}  ${paint[status](status.padEnd(9))}  ${safeLine(nodeName(at))}`;
       out.event({ time: isoTime(now), id: nodeName(at), status }, text);
     }
-  });
+  };
+  // A missing path can become a group's directory or the znode of one process.
+  if (stat === undefined) await out.withoutProgress(Promise.all([report("children"), report("node")]));
+  else await out.withoutProgress(report(kindOf(stat) === "ephemeral" ? "node" : "children"));
 }

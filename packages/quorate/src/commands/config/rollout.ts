@@ -61,6 +61,7 @@ export async function finishWrite(
 ): Promise<void> {
   const [{ out }, { path }] = [run, watcher];
   const { wait, minInstances = 0 } = command.opts<{ wait?: number; minInstances?: number }>();
+  if (wait === undefined && isCreated && out.isAttended) out.note(`created ${safeLine(path)}: it did not exist before`);
   if (wait === undefined) return out.applied(versionJson(path, written), () => out.line(text));
   if (!out.isJson) out.line(text);
   const seen = countsOf(ids);

@@ -1,3 +1,4 @@
+import { CommandError, ExitStatus } from "../../cli/exit-status.ts";
 import { safeLine } from "../../cli/safe-text.ts";
 import type { Connected } from "./listing.ts";
 
@@ -25,4 +26,10 @@ export async function noteIdlePath(
 /** The key that marks a missing path in a JSON result. */
 export function existsJson(idle: IdlePath | undefined): { readonly exists?: false } {
   return idle === "missing" ? { exists: false } : {};
+}
+
+/** Rethrows the error of a read of a lock's path. A missing "/" is a missing chroot, which has its own message. */
+export function explainIdleLock(cause: Error & { readonly code?: string; readonly path?: string }): never {
+  if (cause.code !== "NO_NODE" || cause.path === "/") throw cause;
+  throw new CommandError(`${cause.path} does not exist; the servers delete idle locks`, ExitStatus.noNode, { cause });
 }

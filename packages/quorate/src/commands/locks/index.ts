@@ -2,6 +2,7 @@ import type { Command } from "commander";
 import { serverCommand, setConnectedAction } from "../../cli/command.ts";
 import type { Output } from "../../cli/output.ts";
 import { safeLine } from "../../cli/safe-text.ts";
+import { explainIdleLock } from "../listings/idle-path.ts";
 import type { HeldLock } from "./held-locks.ts";
 
 interface Options {
@@ -30,7 +31,7 @@ export function locks(): Command {
   );
   return setConnectedAction<[string?], Options>(command, async ({ client, out, signal }, [path = "/"], options) => {
     // This fails if the path does not exist or cannot be read.
-    if (options.watch !== true) await client.children(path, { signal });
+    if (options.watch !== true) await client.children(path, { signal }).catch(explainIdleLock);
     const { heldLocks, hiddenIn } = await import("./held-locks.ts");
     await using cache = await client.cache(path, { unreadable: true, signal });
     warn(out, hiddenIn(cache));

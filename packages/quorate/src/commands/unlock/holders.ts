@@ -3,16 +3,17 @@ import { catchNoAuth, joinPath, nodeName, parentPath, pause } from "@quorate/cor
 import { ignoreNoNode } from "@quorate/core/recipe";
 import { locksAt } from "@quorate/inspector/parts";
 import { contenderOf, type LockContender } from "@quorate/lock";
+import { explainIdleLock } from "../listings/idle-path.ts";
 import type { HeldLock } from "../locks/held-locks.ts";
 
 /**
  * Reads the locks at exactly this path, without their descendants.
  *
- * @throws NoNodeError if the path does not exist
+ * @throws CommandError if the path does not exist
  */
 export async function readLocks(client: Client, path: string, signal: AbortSignal): Promise<HeldLock[]> {
   await client.sync(path, { signal, quorum: true });
-  const listings = new Map([[path, await client.children(path, { signal })]]);
+  const listings = new Map([[path, await client.children(path, { signal }).catch(explainIdleLock)]]);
   // A semaphore has these directories, and its wait queue is recognized by its sibling.
   const parts = listings.get(path)?.includes("leases") ? [joinPath(path, "leases"), joinPath(path, "locks")] : [];
   for (const at of nodeName(path) === "locks" ? [...parts, parentPath(path)] : parts) {

@@ -1,0 +1,90 @@
+/** What the command says if its result is probably not what the operator meant. */
+import { Readable } from "node:stream";
+import type { Client } from "@quorate/core";
+import type { EmbeddedServer } from "@quorate/testing";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { eventually } from "../../../../test/support/eventually.ts";
+import { zookeeperForFile } from "../../../../test/support/zookeeper.ts";
+import { Call, call } from "../support/call.ts";
+
+let server: EmbeddedServer;
+let client: Client;
+
+zookeeperForFile(async (zookeeper) => {
+  server = zookeeper.server;
+  client = await zookeeper.open();
+  await client.create("/flag", "on");
+});
+
+function useTerminal(): void {
+  const { isTTY } = process.stderr;
+  process.stderr.isTTY = true;
+  onTestFinished(() => void Object.assign(process.stderr, { isTTY }));
+}
+
+async function stderrOf(line: string, chroot = ""): Promise<string> {
+  return (await call(line.split(" "), { connectString: server.connectString + chroot })).stderr;
+}
+
+test.each([
+  [[], "", true],
+  [["--file", "-"], "", true],
+  [[], "on", false],
+  [[""], "", false],
+  [["--null"], "", false],
+])("set --quiet %j with the stdin %j warns: %s", async (args, input, warns) => {
+  using _stdin = vi.spyOn(process, "stdin", "get").mockReturnValue(Readable.from([Buffer.from(input)]) as never);
+  const { status, stderr } = await call(["set", "--quiet", "/flag", ...args], server);
+  expect([status, stderr]).toEqual([0, warns ? expect.stringContaining("stdin was empty") : ""]);
+});
+
+test("a missing chroot is reported once, and only on a terminal", async () => {
+  expect(await stderrOf("services", "/typo")).toBe("");
+  useTerminal();
+  for (const line of ["services", "ls /", "locks", "config get /app"])
+    expect((await stderrOf(line, "/typo")).match(/chroot/g), line).toHaveLength(1);
+  for (const line of ["services --quiet", "services --json"])
+    expect(await stderrOf(line, "/typo")).not.toMatch("chroot");
+  expect(await stderrOf("services", "/flag")).not.toMatch("chroot");
+});
+
+test("config set reports a new document, only on a terminal", async () => {
+  expect(await stderrOf("config set /scripted {}")).toBe("");
+  useTerminal();
+  expect(await stderrOf("config set /typed {}")).toMatch("created /typed");
+  for (const text of ["{}", '{"a":1}']) expect(await stderrOf(`config set /typed ${text}`)).not.toMatch("created");
+});
+
+test.each([
+  ["/worker", "/worker"],
+  ["/group", "/group/worker"],
+])("alive %s --watch reports %s, which is missing at first", async (path, member) => {
+  const watching = new Call(["alive", path, "--watch"], server);
+  await eventually(() => server.leaks().watches.some((watch) => watch.path === path));
+  await client.create(member, null, { mode: "ephemeral", parents: true });
+  await watching.says("alive");
+  await client.delete(member);
+  await watching.says("dead");
+  watching.interrupt();
+  expect((await watching.result).stdout).toMatch(/^\S+ +alive +worker\n\S+ +dead +worker\n$/);
+});
+
+test("alive says that it does not list members with a TTL", async () => {
+  await client.create("/ttl/worker", "up", { ttlMs: 600_000, parents: true });
+  const result = { status: 1, stdout: "no live members\n", stderr: expect.stringContaining("TTL") };
+  for (const path of ["/ttl", "/ttl/worker"]) expect(await call(["alive", path], server)).toEqual(result);
+});
+
+test.each(["locks", "unlock"])("%s explains that an idle lock has no znode", async (command) => {
+  const stderr = "quorate: /idle does not exist; the servers delete idle locks\n";
+  expect(await call([command, "/idle"], server)).toEqual({ status: 3, stdout: "", stderr });
+  expect(JSON.parse(await stderrOf(`${command} /idle --json`)).error).toMatchObject({ code: "NO_NODE", path: "/idle" });
+});
+
+test.each(["ls /a/", "services --base /a/"])("%s rejects the slash without advice for programs", async (line) => {
+  expect(await stderrOf(line)).toMatch(/, got "\/a\/"\n$/);
+});
+
+test("the help of status says that it assumes a plain majority", async () => {
+  expect((await call(["status", "--help"], server)).stdout).toMatch(/plain\s+majority/);
+});
