@@ -4,27 +4,34 @@ import type { Output } from "./output.ts";
 /** After these words, npm needs a `--` to pass on options. */
 const npmScript = /(?:^|[ /\\])npm(?:\.cmd)? (?:(?:run|run-script|exec) \S|(?:t|test|start|stop|restart)(?: |$))/;
 
+const report = (effect: string): string => `in the command to run, ${effect}; put that whole command after --`;
+
 /**
  * Without a `--` before the command to run, the parser takes that command's options and its `--` for Quorate's.
  * Released scripts rely on that, so this function reports them, and restores only the `--` of an npm script.
  */
 export function checkChildWords(command: Command, out: Output): void {
-  if (command.registeredArguments.at(-1)?.name() !== "command") return;
   const child = command.processedArgs.at(-1) as string[];
-  const taken = flagsIn(command).filter(({ at }) => at > 0);
+  const taken = takenFlags(command);
   const last = taken.at(-1);
   if (last === undefined) return;
   const isNpm = last.flag === "--" && !child.includes("--") && npmScript.test(child.slice(0, last.at).join(" "));
   if (isNpm) child.splice(last.at, 0, "--");
   const effects = taken.map(({ flag }) => `${flag} applies to ${isNpm && flag === "--" ? "npm" : "quorate"}`);
-  const text = `in the command to run, ${effects.join(", and ")}; put that whole command after --`;
+  const text = report(effects.join(", and "));
   // Long options at the end, such as --try, are usually meant for Quorate.
   if (taken.some(({ flag, at }) => flag.length === 2 || at < child.length)) out.warn(text);
   else if (!out.isJson) out.note(text);
 }
 
-/** The options and the `--` that the parser has taken, without values. `at` counts the child's words before each. */
-function flagsIn({ parent, options, registeredArguments }: Command): { flag: string; at: number }[] {
+/** For `lock /l df -h`, the parser prints the help, and calls no action. */
+export function checkChildHelp(command: Command, out: Output): void {
+  if (takenFlags(command).some(({ flag }) => flag === "-h")) out.warn(report("-h applies to quorate, so nothing runs"));
+}
+
+/** The options and the `--` that the parser has taken from the child, without values. `at` counts its words before each. */
+function takenFlags({ parent, options, registeredArguments }: Command): { flag: string; at: number }[] {
+  if (registeredArguments.at(-1)?.name() !== "command") return [];
   const [, ...words] = parent?.args ?? [];
   const flags: { flag: string; at: number }[] = [];
   for (let operands = 0; words.length > 0 && flags.at(-1)?.flag !== "--"; ) {
@@ -37,5 +44,5 @@ function flagsIn({ parent, options, registeredArguments }: Command): { flag: str
     // -qn is -q -n.
     else if (flag?.length === 2 && word !== flag && !hasValue) words.unshift(`-${word.slice(2)}`);
   }
-  return flags;
+  return flags.filter(({ at }) => at > 0);
 }

@@ -72,7 +72,7 @@ async function show({ client, out, signal }: Connected, path: string): Promise<n
     await out.table(["ID", "FOR", "SESSION", "DATA"], rows);
   }
   // A stat does not distinguish a TTL znode from a persistent one.
-  const mayHaveTtl = nodes.length > 1 || nodes.some(({ stat }) => stat.dataLength + stat.version > 0);
+  const mayHaveTtl = nodes.length > 1 || nodes.some(({ stat }) => !stat.cversion && stat.dataLength + stat.version > 0);
   if (mayHaveTtl && living.length === 0 && !out.isJson) out.note("members with a TTL are not listed; use 'quorate ls'");
   return status;
 }

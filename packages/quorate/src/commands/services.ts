@@ -1,5 +1,5 @@
 import type { Service, ServiceInstance } from "@quorate/registry";
-import { type Command, Option } from "commander";
+import { type Command, InvalidArgumentError, Option } from "commander";
 import { awaitWrite, type Connected, serverCommand, setConnectedAction } from "../cli/command.ts";
 import { CommandError, ExitStatus, UsageError } from "../cli/exit-status.ts";
 import type { Run } from "../cli/run.ts";
@@ -33,8 +33,8 @@ export function services(): Command {
     (own) =>
       own
         .option("-w, --watch", "watch for changes until Ctrl-C")
-        .addOption(new Option("--drain <id>", "make callers stop picking an instance").conflicts(["watch", "enable"]))
-        .addOption(new Option("--enable <id>", "make callers pick a drained instance again").conflicts("watch"))
+        .addOption(idOption("--drain <id>", "make callers stop picking an instance").conflicts(["watch", "enable"]))
+        .addOption(idOption("--enable <id>", "make callers pick a drained instance again").conflicts("watch"))
         .option("--force", "with --drain, also drain the last enabled instance")
         .option("--base <path>", "base path of the registry", "/services"),
   );
@@ -57,11 +57,20 @@ export function services(): Command {
   });
 }
 
+/** By default, a second `--drain` would silently replace the first. */
+function idOption(flags: string, description: string): Option {
+  return new Option(flags, description).argParser((id, previous) => {
+    if (previous !== undefined) throw new InvalidArgumentError("Specify only one instance.");
+    return id;
+  });
+}
+
 async function drainOrEnable(run: Connected, service: Service, id: string, options: Partial<Options>): Promise<void> {
   const { setEnabled } = await import("@quorate/inspector/parts");
   const enabled = options.enable !== undefined;
   const path = service.instances.find((one) => one.id === id)?.path;
-  if (path === undefined) throw new CommandError(`${service.name} has no instance ${id}`, ExitStatus.noNode);
+  if (path === undefined)
+    throw new CommandError(`${service.name} has no instance ${id}`, ExitStatus.noNode, { cause: { code: "NO_NODE" } });
   const isLast = service.instances.every((one) => one.enabled === (one.path === path));
   if (isLast && !enabled && options.force !== true)
     throw new CommandError(`${id} is the last enabled instance; use --force to drain it`, ExitStatus.conflict);

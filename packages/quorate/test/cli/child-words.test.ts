@@ -57,3 +57,11 @@ test.each(["lead /e", "register orders", "schedule /s --every 1d", "queue work /
     await running.result;
   },
 );
+
+test("-h in the command to run prints the help with a warning", async () => {
+  const { status, stdout, stderr } = await call(wordsOf("lock -q /l ./job -psecret -h db"), server);
+  expect([status, stdout]).toEqual([0, expect.stringContaining("Usage:")]);
+  expect(stderr).toBe(`warning: ${report("-h applies to quorate, so nothing runs")}`);
+  for (const line of ["lock /l -h", "help lock", "get /l -h"])
+    expect((await call(wordsOf(line), server)).stderr).toBe("");
+});

@@ -29,6 +29,7 @@ async function stderrOf(line: string, chroot = ""): Promise<string> {
 test.each([
   [[], "", true],
   [["--file", "-"], "", true],
+  [[], "\n", true],
   [[], "on", false],
   [[""], "", false],
   [["--null"], "", false],
@@ -43,6 +44,7 @@ test("a missing chroot is reported once, and only on a terminal", async () => {
   useTerminal();
   for (const line of ["services", "ls /", "locks", "config get /app"])
     expect((await stderrOf(line, "/typo")).match(/chroot/g), line).toHaveLength(1);
+  expect(await stderrOf("ls /", "/typo")).not.toMatch("-101");
   for (const line of ["services --quiet", "services --json"])
     expect(await stderrOf(line, "/typo")).not.toMatch("chroot");
   expect(await stderrOf("services", "/flag")).not.toMatch("chroot");
@@ -73,6 +75,9 @@ test("alive says that it does not list members with a TTL", async () => {
   await client.create("/ttl/worker", "up", { ttlMs: 600_000, parents: true });
   const result = { status: 1, stdout: "no live members\n", stderr: expect.stringContaining("TTL") };
   for (const path of ["/ttl", "/ttl/worker"]) expect(await call(["alive", path], server)).toEqual(result);
+  await client.set("/ttl", "a group's own data");
+  await client.delete("/ttl/worker");
+  expect(await stderrOf("alive /ttl")).toBe("");
 });
 
 test.each(["locks", "unlock"])("%s explains that an idle lock has no znode", async (command) => {

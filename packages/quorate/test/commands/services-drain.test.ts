@@ -34,6 +34,7 @@ test("--drain and --enable can be repeated, and the last enabled instance needs 
     ["typo --enable a", 3, false, true],
     ["--drain b", 2, false, true],
     ["orders --drain b --enable a", 2, false, true],
+    ["orders --drain b --drain a", 2, false, true],
     ["orders --drain b", 4, false, true],
     ["orders --drain b --force", 0, false, false],
     ["orders --drain b", 0, false, false],
@@ -51,12 +52,17 @@ test("--drain --json prints the new state, also after a lost response whose writ
   expect([drop.state, await isEnabled("a")]).toEqual(["dropped", false]);
 });
 
+test("--drain --json reports an unknown id as NO_NODE", async () => {
+  expect(JSON.parse((await services("orders --drain typo --json")).stderr).error.code).toBe("NO_NODE");
+});
+
 const update = (load: number): Promise<unknown> => first.update({ payload: { load } });
 
 test.each([
   ["an update of the payload", 0, () => update(1)],
+  ["another drain", 0, () => first.update({ enabled: false })],
   [
-    "a restart",
+    "a restart and an update",
     4,
     async () => {
       await first.close();

@@ -31,6 +31,8 @@ export function setEnabled(
       if (base === undefined) throw new NoNodeError(ErrorCode.NO_NODE, context);
       // A restarted instance has the same path and version, and may have another address.
       const stored = instanceOf({ path, ...base });
+      // Without a confirmed state, the same change by another client is not a conflict.
+      if (shown === undefined && stored?.enabled === enabled) expected &&= { ...expected, enabled };
       if (expected !== undefined && !(stored !== undefined && isSameInstance(stored, expected))) {
         throw conflict(context.op, path, "the instance was changed or restarted in the meantime");
       }
