@@ -2,7 +2,6 @@ import {
   AbortedError,
   type Client,
   NodeExistsError,
-  type Outcome,
   type ServerError,
   type Session,
   SessionExpiredError,
@@ -11,6 +10,7 @@ import {
 } from "@quorate/core";
 import {
   asNotApplied,
+  hasUnknownOutcome,
   inBackground,
   isTransientError,
   joinPath,
@@ -193,14 +193,13 @@ export class Producer {
     } catch (error) {
       // Nothing was put, and the calls that still wait form the next batch.
       if (error instanceof AbortedError || (signal.aborted && (batch === undefined || error === signal.reason))) return;
-      const { outcome } = error as { readonly outcome?: Outcome };
       // Requests before the transaction may also end as unknown, but then nothing was put.
-      const isUnknown = outcome === "unknown" && batch?.some(({ isSent }) => isSent) === true;
-      if (!isUnknown) for (const request of batch ?? []) request.isSent = false;
+      if (hasUnknownOutcome(error) && batch?.some(({ isSent }) => isSent)) return this.#settle(batch, error as Error);
+      for (const request of batch ?? []) request.isSent = false;
       const isSessionLost = error instanceof SessionExpiredError || session.signal.aborted;
-      if (isSessionLost && peekState(client) !== "closed" && !isUnknown) return;
-      if (isTransientError(error) && !isUnknown) throw error;
-      this.#settle(batch ?? [...this.#pending.keys()], (isUnknown ? error : asNotApplied(error)) as Error);
+      if (isSessionLost && peekState(client) !== "closed") return;
+      if (isTransientError(error)) throw error;
+      this.#settle(batch ?? [...this.#pending.keys()], asNotApplied(error) as Error);
     } finally {
       if (marker !== undefined) this.#markers.release(marker);
     }
