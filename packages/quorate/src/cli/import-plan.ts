@@ -24,7 +24,7 @@ export interface ImportStep {
   readonly node: ExportedNode;
   /** The znode as it was checked; undefined if it is missing. */
   readonly stat: Stat | undefined;
-  done: ImportAction;
+  action: ImportAction;
   /** Whether the update goes through a configuration's history. */
   hasHistory?: boolean;
 }
@@ -42,20 +42,20 @@ export async function planImport(client: Client, tree: ExportedTree, options: Pl
   const steps = await inBatches(tree.nodes, async (node): Promise<ImportStep> => {
     const path = pathOf(node);
     const stored = path === "/" ? undefined : await ignoreNoNode(client.get(path, { signal }));
-    if (stored === undefined) return { path, node, stat: undefined, done: path === "/" ? "unchanged" : "created" };
-    const done = hasDataOf(stored, node) ? "unchanged" : skip === true ? "skipped" : "updated";
-    return { path, node, stat: stored.stat, done };
+    if (stored === undefined) return { path, node, stat: undefined, action: path === "/" ? "unchanged" : "created" };
+    const action = hasDataOf(stored, node) ? "unchanged" : skip === true ? "skipped" : "updated";
+    return { path, node, stat: stored.stat, action };
   });
   const byPath = new Map(steps.map((step) => [step.path, step]));
   skipStoredHistories(steps, byPath);
 
-  for (const { path, node, done } of steps.filter((step) => step.done === "created" || step.done === "updated")) {
-    const problem = sizeProblem(client, path, node, done === "updated");
+  for (const { path, node, action } of steps.filter((step) => step.action === "created" || step.action === "updated")) {
+    const problem = sizeProblem(client, path, node, action === "updated");
     if (problem !== undefined) throw new UsageError(`${problem}; nothing was written`);
     if ((byPath.get(parentPath(path))?.stat?.ephemeralOwner ?? 0n) === 0n) continue;
     throw conflict(`cannot create ${safeLine(path)}, because its parent is ephemeral`);
   }
-  const updates = steps.filter(({ done }) => done === "updated");
+  const updates = steps.filter(({ action }) => action === "updated");
   if (updates.length > 0 && overwrite !== true) {
     const verb = updates.length === 1 ? "exists" : "exist";
     throw conflict(`${listPaths(updates)} ${verb} with different data; use --overwrite or --skip`);
@@ -69,7 +69,7 @@ export async function planImport(client: Client, tree: ExportedTree, options: Pl
 
 /** An exported history must not replace another history, or become the history of another value. */
 function skipStoredHistories(steps: readonly ImportStep[], byPath: ReadonlyMap<string, ImportStep>): void {
-  const differs = (step: ImportStep | undefined): boolean => step?.done === "updated" || step?.done === "skipped";
+  const differs = (step: ImportStep | undefined): boolean => step?.action === "updated" || step?.action === "skipped";
   const isKept = (step: ImportStep): boolean => {
     // Only its data identifies a history at a custom path.
     if (!isHistory(step.path))
@@ -78,8 +78,8 @@ function skipStoredHistories(steps: readonly ImportStep[], byPath: ReadonlyMap<s
   };
   const keptHistories = new Set(steps.filter(isKept).map(({ path }) => path));
   for (const step of steps) {
-    if (step.done !== "unchanged" && (keptHistories.has(step.path) || keptHistories.has(parentPath(step.path))))
-      step.done = "skipped";
+    if (step.action !== "unchanged" && (keptHistories.has(step.path) || keptHistories.has(parentPath(step.path))))
+      step.action = "skipped";
   }
 }
 

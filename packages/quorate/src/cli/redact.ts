@@ -1,10 +1,13 @@
-/** Several lines, PEM (also in base64), other base64, a credential, JSON, or a line of YAML, TOML or properties. */
-const dataPattern =
-  /[\r\n]\s*\S|-----BEGIN|^LS0tLS1|^[\w+/=]{160,}$|^(?:M|eyJ)[\w+/=]{63,}$|^(?:digest|sasl):.*:.|^\s*[{[].*["=]|^\s*\{.*:|^\w[\w.-]*(?: *=|: )./;
+const pemOrBase64 = /-----BEGIN|^LS0tLS1|^[\w+/=]{160,}$|^(?:M|eyJ)[\w+/=]{63,}$/;
+const credential = /^(?:digest|sasl):.*:./;
+const severalLines = /[\r\n]\s*\S/;
+const json = /^\s*[{[].*["=]|^\s*\{.*:/;
+/** A line of YAML, TOML or properties. */
+const keyAndValue = /^\w[\w.-]*(?: *=|: )./;
 
 /** Guesses whether a value is a document or a secret. A wrong guess must change only the text of an error. */
 export function looksLikeData(value: string): boolean {
-  return dataPattern.test(value);
+  return [pemOrBase64, credential, severalLines, json, keyAndValue].some((pattern) => pattern.test(value));
 }
 
 /** Removes the documents and secrets among the `given` arguments from an error message. */
