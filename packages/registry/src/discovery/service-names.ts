@@ -1,5 +1,5 @@
 import type { CacheChange, Client } from "@quorate/core";
-import { closedUseWarner, nodeName, onAbort, stoppable, timers } from "@quorate/core/internal";
+import { ClosedUseWarner, nodeName, onAbort, stoppable } from "@quorate/core/internal";
 import type { Children, SharedView } from "./shared-caches.ts";
 
 /** The first event is a `snapshot` of the current names. */
@@ -13,14 +13,13 @@ export class ServiceNames implements AsyncDisposable {
   readonly #shared: SharedView;
   readonly #onClose: (names: AsyncDisposable) => void;
   readonly #stop = new AbortController();
-  #warnOfUse: ReturnType<typeof closedUseWarner> | undefined;
+  readonly #closedUse = new ClosedUseWarner();
 
   /** Use `ServiceRegistry.services()`. */
   constructor(client: Client, path: string, shared: SharedView, onClose: (names: AsyncDisposable) => void) {
     this.#shared = shared;
     this.#onClose = onClose;
-    const openedAt = timers.performance.now();
-    onAbort(this.#stop.signal, () => (this.#warnOfUse = closedUseWarner(client, `service list ${path}`, openedAt)));
+    onAbort(this.#stop.signal, () => this.#closedUse.closed(client, `service list ${path}`));
   }
 
   /**
@@ -28,7 +27,7 @@ export class ServiceNames implements AsyncDisposable {
    * container znode.
    */
   get names(): readonly string[] {
-    this.#warnOfUse?.("read");
+    this.#closedUse.used("read");
     return [...this.#cache.children()].sort();
   }
 
@@ -41,7 +40,7 @@ export class ServiceNames implements AsyncDisposable {
   watch(
     options: { readonly signal?: AbortSignal | undefined } = {},
   ): AsyncIterableIterator<ServiceNamesChange, void, undefined> {
-    this.#warnOfUse?.("subscribe");
+    this.#closedUse.used("subscribe");
     return stoppable(options.signal, (signal) => this.#watch(signal));
   }
 
