@@ -1,3 +1,5 @@
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
 import { ReadWriteLock } from "@quorate/lock";
 import { Queue } from "@quorate/sync";
 import { afterAll, describe, expect, test } from "vitest";
@@ -12,6 +14,7 @@ const blocks = {
   leader: codeBlock("docs/recipes/leader.md#leader-election"),
   reader: codeBlock("docs/recipes/leader.md#run-something-as-leader"),
   reaction: codeBlock("docs/recipes/config.md#reacting-to-one-key"),
+  migration: codeBlock("docs/recipes/locks.md#running-a-migration-once"),
   downgrade: codeBlock("docs/recipes/locks.md#read-write-lock"),
   revocation: codeBlock("docs/reference/locks.md#revocation"),
   worker: codeBlock("docs/recipes/queues.md#queues"),
@@ -117,6 +120,27 @@ describe.concurrent("after a failure of its own work,", () => {
     expect(await queue.stats()).toMatchObject({ ready: 1, claimed: 0 });
     expect(stage.server.stats.sessions).toBe(2);
   });
+});
+
+test("the migration's sample kills a child that handles SIGTERM when the lock is lost", async () => {
+  await using stage = await Stage.open();
+  const script = `
+    const work = setTimeout(() => console.log("ran to its end"), 60_000);
+    process.on("SIGTERM", () => {
+      console.log("finishing the current step");
+      clearTimeout(work);
+    });
+    console.log("migrating");`;
+  await writeFile(join(stage.directory, "migrate.js"), script);
+  await using running = await start(blocks.migration, stage);
+  await running.waitForOutput("migrating");
+  const [holder] = await stage.client.children("/locks/migrations");
+  await stage.client.delete(`/locks/migrations/${holder}`);
+  // The child shares the sample's stdout, so the result also waits for the child's end.
+  const { stdout, stderr } = await running.result;
+  expect(stderr).toContain("LEASE_LOST");
+  expect(stdout).toBe("migrating\n");
+  expect(await stage.client.exists("/migrated-add-index")).toBeUndefined();
 });
 
 describe.concurrent("on SIGTERM,", () => {
