@@ -117,17 +117,46 @@ test("request() does not fail over with an upload that has emitted an error", as
   expect(b.seen).toEqual(["GET /"]);
 });
 
+/** Registers a service that responds with the header `x-user`. */
+async function registerEcho(): Promise<void> {
+  const echo = createServer(({ headers }, response) => void response.end(String(headers["x-user"])));
+  await once(echo.listen(0, address), "listening");
+  onTestFinished(() => void echo.close());
+  await registry.register({ name: "echo", address, port: (echo.address() as AddressInfo).port });
+}
+
 test("request() sends headers from an iterator that keyOf has read", async () => {
   const keys: string[] = [];
   await using dispatcher = createDispatcher(registry, {
     ...preferA,
     keyOf: ({ headers }) => void keys.push([...(headers as Iterable<unknown>)].join()),
   });
-  const echo = createServer(({ headers }, response) => void response.end(String(headers["x-user"])));
-  await once(echo.listen(0, address), "listening");
-  onTestFinished(() => void echo.close());
-  await registry.register({ name: "echo", address, port: (echo.address() as AddressInfo).port });
+  await registerEcho();
   const headers = new Headers({ "x-user": "ann" }).entries();
   const { body } = await request("http://echo.service/", { dispatcher, headers });
   expect([await body.text(), keys]).toEqual(["ann", ["x-user,ann"]]);
+});
+
+/** Like `AxiosHeaders`: iterable, with a property for each header. */
+class OtherHeaders {
+  [Symbol.iterator]() {
+    return Object.entries(this).values();
+  }
+}
+
+test.for([
+  ["a plain object", {}],
+  ["another library's class", new OtherHeaders()],
+] as const)("keyOf can read and add a header in %s", async ([, empty]) => {
+  await using dispatcher = createDispatcher(registry, {
+    keyOf: ({ headers }) => {
+      const fields = headers as Record<string, string | undefined>;
+      fields["x-user"] = fields["x-login"];
+      return fields["x-user"];
+    },
+  });
+  await registerEcho();
+  const headers = Object.assign(empty, { "x-login": "ann" }) as Record<string, string>;
+  const { body } = await request("http://echo.service/", { dispatcher, headers });
+  expect(await body.text()).toBe("ann");
 });
