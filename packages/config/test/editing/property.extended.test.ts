@@ -58,8 +58,6 @@ describe.each<Documents>(["json", "yaml", "toml", "properties"])(
         let wanted: unknown;
         const changed = await updated(format, text, (draft: Container) => {
           for (let i = 0; i < random.between(1, 4); i++) change(random, draft, format, `n${i}`);
-          // An empty document would count as missing.
-          if (Object.keys(draft).length === 0) Object.assign(draft, { last: "x" });
           wanted = draft;
         }).catch((error: unknown) => {
           throw new Error(`seed ${seed}: ${String(error)}\n${text}\n=> ${JSON.stringify(wanted)}`);
