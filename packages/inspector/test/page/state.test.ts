@@ -1,6 +1,6 @@
 import { effect } from "@preact/signals";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { apply, holdsSince, listOf, presentOf } from "../../src/page/state.ts";
+import { apply, holdDuration, holdsSince, listOf, presentOf } from "../../src/page/state.ts";
 import type { LockItem, Participant, Update } from "../../src/view.ts";
 
 beforeEach(() => {
@@ -70,4 +70,10 @@ test("holdsSince() returns when the holder acquired the lock, not when it starte
   expect(holdsSince(participant("ada"))).toBe(5_000);
   apply({ ...nothing, tenures: [{ ...hold, toMs: 6_000 }] });
   expect(holdsSince(participant("ada"))).toBe(1_000);
+});
+
+test("holdDuration() rounds an upper bound up, and a known duration down", () => {
+  const ms = 175 * 60_000;
+  apply({ ...nothing, loadedMs: 1 });
+  expect([holdDuration(0, ms), holdDuration(1, ms), holdDuration(0, 400)]).toEqual(["≤ 3 h", "2 h", "≤ 1 s"]);
 });
