@@ -24,8 +24,11 @@ export function isFailure(outcome: string | undefined): boolean {
 /** The summaries of all current problems, by kind, the worst first. */
 export const problemsByKind: Readonly<Record<ItemKind, ReadonlySignal<readonly string[]>>> = byKind((kind) =>
   computed(() =>
-    groupsOf(problems.value.filter((problem) => problem.kind === kind)).flatMap((group) =>
-      group.problems.map(({ summary }) => summary),
-    ),
+    groupsOf(problems.value.filter((problem) => problem.kind === kind)).flatMap((group, index) => {
+      const summaries = group.problems.map(({ summary }) => summary);
+      // A tile shows the first summary after its total, where an adjective would describe all items.
+      const isAdjective = summaries[0] === "rejected" || summaries[0] === "overdue";
+      return index === 0 && isAdjective ? `${summaries.length} ${summaries[0]}` : summaries;
+    }),
   ),
 );
