@@ -6,11 +6,23 @@ import { type ConnectOptions, connect, type Logger } from "@quorate/core";
 import { EmbeddedServer } from "@quorate/testing";
 import { fastify } from "fastify";
 import { pino } from "pino";
-import { afterEach, expect, it, vi } from "vitest";
+import { afterEach, describe, expect, it, vi } from "vitest";
 import winston from "winston";
+import { rateLimitedLogger } from "../../packages/core/src/diagnostics/default-logger.ts";
+import { safeLogger, silentLogger } from "../../packages/core/src/diagnostics/logger.ts";
+import { resolveLogger } from "../../packages/core/src/diagnostics/logger-adapters.ts";
 import { eventually } from "../support/eventually.ts";
 
 afterEach(() => vi.restoreAllMocks());
+
+function streamTo(append: (text: string) => unknown): Writable {
+  return new Writable({
+    write(chunk, _encoding, done) {
+      append(String(chunk));
+      done();
+    },
+  });
+}
 
 function onStdio(stream: Writable): void {
   for (const stdio of [process.stdout, process.stderr]) {
@@ -47,12 +59,7 @@ it.each(Object.entries(loggers))(
   "%s logs an error's message, stack and cause, and the details",
   async (name, create) => {
     let output = "";
-    const stream = new Writable({
-      write(chunk, _encoding, done) {
-        output += String(chunk);
-        done();
-      },
-    });
+    const stream = streamTo((text) => (output += text));
     await using server = await EmbeddedServer.start();
     await using client = await connect([server.connectString], { logger: create(stream) });
     expect(output).toContain("3.7 or newer");
@@ -76,6 +83,47 @@ it.each(Object.entries(loggers))(
     }
   },
 );
+
+const secret = "made-up-token";
+/** Like an error of axios, it has its request's headers. */
+const declined = Object.assign(new Error("card declined"), { headers: { authorization: secret } });
+const wrapped = new Error("not paid", { cause: declined });
+
+const shapes: [name: string, args: unknown[], parts: string[]][] = [
+  ["string, error", ["job failed", declined], ["job failed", "card declined"]],
+  ["string, error with a cause", ["job failed", wrapped], ["job failed", "not paid", "card declined"]],
+  ["string, details", ["job failed", { order: "A-7" }], ["job failed", "A-7"]],
+  ["string, string", ["job failed", "A-7"], ["job failed", "A-7"]],
+  ["string, null", ["job failed", null], ["job failed"]],
+  ["error", [declined], ["card declined"]],
+  ["error, details", [wrapped, { order: "A-7" }], ["not paid", "card declined", "A-7"]],
+  ["error, string", [declined, "job failed"], ["card declined", "job failed"]],
+  ["object", [{ order: "A-7" }], ["A-7"]],
+  ["object, details", [{ order: "A-7" }, { shop: "north" }], ["A-7", "north"]],
+  ["object with an error, string", [{ err: declined }, "job failed"], ["card declined", "job failed"]],
+  ["undefined, details", [undefined, { order: "A-7" }], ["A-7"]],
+];
+
+type Adapter = [name: string, create: (stream: Writable) => Logger];
+
+describe.each<Adapter>([
+  ...Object.entries(loggers).map(([name, create]): Adapter => [name, (stream) => resolveLogger(create(stream))]),
+  ["the default logger", (stream) => safeLogger(rateLimitedLogger((text) => stream.write(text)))],
+  [
+    "an unknown logger",
+    (stream) => resolveLogger({ ...silentLogger, error: (...args: unknown[]) => stream.write(format(...args)) }),
+  ],
+])("with %s", (name, create) => {
+  it.each(shapes)("error(%s) logs the text of each argument, and adds no secret", async (_, args, parts) => {
+    let output = "";
+    create(streamTo((text) => (output += text))).error(...(args as [string]));
+    await eventually(() => expect(output).not.toBe(""));
+    for (const part of parts) expect(output).toContain(part);
+    // These loggers receive the last argument unchanged, and print all its fields.
+    const unchanged = ["a Console", "console", "an unknown logger"].includes(name) ? format(args.at(-1)) : "";
+    expect(output.replace(unchanged, "")).not.toContain(secret);
+  });
+});
 
 type Forward = (log: (...args: unknown[]) => void, message: string, details?: object) => void;
 
