@@ -19,8 +19,8 @@ import {
   fromJava,
   isDubboPayload,
   isOutOfService,
-  payloadWithStatus,
   toJava,
+  withSpringOrDubboStatus,
   wrappedForDubbo,
 } from "./java-payload.ts";
 import { isPort } from "./port.ts";
@@ -200,7 +200,7 @@ export function entryWithEnabled(path: string, data: Uint8Array | null, enabled:
     token.startsWith('"') ? token : `"${mark}${token}"`,
   );
   const { enabled: _, ...fields } = JSON.parse(marked) as Fields;
-  const payload = payloadWithStatus(fields["payload"], enabled, zxid);
+  const payload = withSpringOrDubboStatus(fields["payload"], enabled, zxid);
   const entry = JSON.stringify({ ...fields, payload, ...(!enabled && { enabled }) });
   return entry.replaceAll(new RegExp(`"${mark}([^"]+)"`, "g"), "$1");
 }

@@ -42,12 +42,12 @@ export function toJava(payload: unknown, instance: ServiceInstance, springCloud:
     if (fields[classKey] === dubboClass) {
       // Dubbo's consumers throw if `metadata` is missing.
       const complete = { ...fields, metadata: fields["metadata"] ?? {} };
-      return instance.enabled ? complete : dubboStatusSet(complete, false);
+      return instance.enabled ? complete : withDubboStatus(complete, false);
     }
-    return fields[classKey] === springClass ? withStatus(fields, instance) : fields;
+    return fields[classKey] === springClass ? withSpringDrain(fields, instance.enabled) : fields;
   }
   if (springCloud) {
-    if (fields !== undefined || payload === null) return withStatus(springPayload(fields ?? {}, instance), instance);
+    if (fields !== undefined || payload === null) return springPayload(fields ?? {}, instance);
     const message = `with springCloud, payload must be an object, got ${Array.isArray(payload) ? "an array" : typeof payload}`;
     throw new InvalidArgumentError(message, { op, path: instance.path });
   }
@@ -91,15 +91,15 @@ export function isOutOfService(payload: unknown): boolean {
 }
 
 /** Sets the status in a stored Spring Cloud or Dubbo payload. Other payloads are returned unchanged. */
-export function payloadWithStatus(payload: unknown, enabled: boolean, zxid?: bigint): unknown {
+export function withSpringOrDubboStatus(payload: unknown, enabled: boolean, zxid?: bigint): unknown {
   const fields = fieldsOf(payload);
-  if (fields?.[classKey] === dubboClass) return dubboStatusSet(fields, enabled, zxid);
+  if (fields?.[classKey] === dubboClass) return withDubboStatus(fields, enabled, zxid);
   if (fields?.[classKey] !== springClass || isOutOfService(payload) !== enabled) return payload;
-  return statusSet(fields, enabled ? "UP" : "OUT_OF_SERVICE");
+  return withSpringStatus(fields, enabled ? "UP" : "OUT_OF_SERVICE");
 }
 
 /** Dubbo ignores Curator's `enabled` field, and reads two keys of `metadata` instead. */
-function dubboStatusSet(payload: Fields, enabled: boolean, zxid?: bigint): Fields {
+function withDubboStatus(payload: Fields, enabled: boolean, zxid?: bigint): Fields {
   const { enabled: _enabled, disabled: _disabled, ...metadata } = fieldsOf(payload["metadata"]) ?? {};
   if (!enabled) return { ...payload, metadata: { ...metadata, enabled: "false" } };
   if (zxid === undefined || !isOutOfService(payload)) return { ...payload, metadata };
@@ -107,19 +107,19 @@ function dubboStatusSet(payload: Fields, enabled: boolean, zxid?: bigint): Field
   return { ...payload, metadata: { ...metadata, [lastDrainKey]: String(zxid) } };
 }
 
-function withStatus(payload: Fields, { enabled }: ServiceInstance): Fields {
-  return enabled ? payload : statusSet(payload, "OUT_OF_SERVICE");
+function withSpringDrain(payload: Fields, enabled: boolean): Fields {
+  return enabled ? payload : withSpringStatus(payload, "OUT_OF_SERVICE");
 }
 
-function statusSet(payload: Fields, status: string): Fields {
+function withSpringStatus(payload: Fields, status: string): Fields {
   return { ...payload, metadata: { ...fieldsOf(payload["metadata"]), [statusKey]: status } };
 }
 
 /** Spring's fields together with the payload's own, which Spring ignores. */
-function springPayload(payload: Fields, { id, name }: ServiceInstance): Fields {
+function springPayload(payload: Fields, { id, name, enabled }: ServiceInstance): Fields {
   const metadata = stringsOf(fieldsOf(payload["metadata"]) ?? payload);
   const names = { id: payload["id"] ?? id, name: payload["name"] ?? name };
-  return { [classKey]: springClass, ...payload, ...names, metadata };
+  return withSpringDrain({ [classKey]: springClass, ...payload, ...names, metadata }, enabled);
 }
 
 /** The primitive values, as strings. Spring would reject the entry if `metadata` held anything else. */
