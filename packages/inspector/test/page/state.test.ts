@@ -1,6 +1,14 @@
 import { effect } from "@preact/signals";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { apply, holdDuration, holdsSince, listOf, presentOf } from "../../src/page/state.ts";
+import {
+  apply,
+  holdDuration,
+  holdRecords,
+  holdsSince,
+  listOf,
+  presentOf,
+  recordedSinceMs,
+} from "../../src/page/state.ts";
 import type { LockItem, Participant, Update } from "../../src/view.ts";
 
 beforeEach(() => {
@@ -76,4 +84,16 @@ test("holdDuration() rounds an upper bound up, and a known duration down", () =>
   const ms = 175 * 60_000;
   apply({ ...nothing, loadedMs: 1 });
   expect([holdDuration(0, ms), holdDuration(1, ms), holdDuration(0, 400)]).toEqual(["≤ 3 h", "2 h", "≤ 1 s"]);
+});
+
+test.for([
+  ["the inspector's start if no hold was dropped", 2, 10, 5],
+  ["the oldest retained handover if the inspector has dropped holds", 7, 10, 70],
+  ["the oldest retained handover if the page has dropped holds", 2, 20_000, 20_020],
+] as const)("recordedSinceMs is %s", ([, firstId, length, expected]) => {
+  const current = { id: 1, kind: "lock", path: "/a", party: participant("ada"), fromMs: 0 } as const;
+  const ended = Array.from({ length }, (_, n) => ({ ...current, id: firstId + n, toMs: 10 * (firstId + n) }));
+  apply({ ...nothing, loadedMs: 5, tenures: [current, ...ended] });
+  expect(holdRecords.value.get(1)).toBe(current);
+  expect(recordedSinceMs.value).toBe(expected);
 });
