@@ -1,0 +1,140 @@
+import { once } from "node:events";
+import { setTimeout as delay } from "node:timers/promises";
+import { ConfigWatcher } from "@quorate/config";
+import { type Client, type ConnectOptions, connect } from "@quorate/core";
+import { processLogger } from "@quorate/core/internal";
+import { Mutex } from "@quorate/lock";
+import { Schedule } from "@quorate/schedule";
+import { Queue } from "@quorate/sync";
+import { EmbeddedServer, TestZooKeeper } from "@quorate/testing";
+import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import { eventually } from "../support/eventually.ts";
+
+afterEach(() => void vi.restoreAllMocks());
+
+describe("the leak check after an outage", () => {
+  async function holdLock(options?: ConnectOptions, isShared = false) {
+    const shared = isShared ? await EmbeddedServer.start() : undefined;
+    const zookeeper = await TestZooKeeper.open({ shared });
+    onTestFinished(() => shared?.close());
+    onTestFinished(() => zookeeper.close());
+    const check = await zookeeper.checkLeaks();
+    const client = await zookeeper.connect(options);
+    const lease = await new Mutex(client, "/lock").acquire();
+    return { server: zookeeper.server as EmbeddedServer, check, client, lease };
+  }
+
+  test.for([
+    { isShared: false, reconnects: false },
+    { isShared: true, reconnects: true },
+    // The session is lost before the client notices the silence.
+    { isShared: false, reconnects: false, sessionMarginMs: 2_000 },
+  ])(
+    "passes and frees the lock if the client has lost its session (%o)",
+    async ({ isShared, reconnects, sessionMarginMs }) => {
+      const { server, check, client, lease } = await holdLock({ sessionTimeoutMs: 4_000, sessionMarginMs }, isShared);
+      server.freeze();
+      await once(lease.signal, "abort");
+      server.thaw();
+      if (reconnects) await client.whenConnected();
+      await client.close();
+      await check.verify({ graceMs: 200 });
+      expect(server.leaks().ephemerals).toEqual([]);
+    },
+  );
+
+  test.for(["connected", "suspended"])("passes if the client was closed during a freeze, while %s", async (state) => {
+    const { server, check, client } = await holdLock();
+    server.freeze();
+    if (state === "suspended") server.dropConnections();
+    await eventually(() => client.state === state);
+    await client.close({ timeoutMs: 50 });
+    server.thaw();
+    await check.verify();
+    expect(server.leaks().ephemerals).toEqual([]);
+  });
+
+  test("reports a client that is still open, and keeps its session", async () => {
+    const { server, check, client } = await holdLock();
+    const sessions = [client.session.id];
+    server.dropConnections();
+    await client.exists("/lock");
+    await expect(check.verify({ graceMs: 0 })).rejects.toMatchObject({ leaks: { sessions } });
+    expect(server.leaks().sessions).toEqual(sessions);
+  });
+
+  test("names the remedy for a client that the kit has not connected", async () => {
+    const { server, check, client } = await holdLock();
+    await client.close();
+    const other = await connect(server.connectString);
+    server.freeze();
+    await other.close({ timeoutMs: 0 });
+    await expect(check.verify({ graceMs: 0 })).rejects.toThrow("server.expireSession()");
+    server.expireSession(other.session.id);
+    await check.verify();
+  });
+});
+
+describe("a client of zookeeper.connect()", () => {
+  async function open(options?: ConnectOptions) {
+    const zookeeper = await TestZooKeeper.open();
+    onTestFinished(() => zookeeper.close());
+    const print = vi.spyOn(processLogger(), "error");
+    return { server: zookeeper.server as EmbeddedServer, client: await zookeeper.connect(options), print };
+  }
+
+  /** Runs a queue's first attempt with `handler`, and resolves after the second attempt. */
+  async function failOnce(client: Client, handler: (signal: AbortSignal) => Promise<unknown>): Promise<void> {
+    const queue = new Queue(client, "/queue");
+    await queue.put(1);
+    const stop = new AbortController();
+    let attempts = 0;
+    await queue.run(async ({ signal }) => (++attempts === 1 ? void (await handler(signal)) : stop.abort()), {
+      signal: stop.signal,
+    });
+  }
+
+  test("prints the errors of a queue handler, a scheduled job and a listener", async () => {
+    const { client, print } = await open();
+    const broken = (name: string) => () => {
+      throw new TypeError(name);
+    };
+    const stop = new AbortController();
+    const running = new Schedule(client, "/job", { cron: "* * * * * *" }).run(broken("job"), { signal: stop.signal });
+    await using config = await ConfigWatcher.open(client, "/config", { default: 1 });
+    config.on("change", broken("listener"));
+    await config.set(2);
+    await failOnce(client, broken("handler"));
+    for (const name of ["handler", "job", "listener"])
+      await eventually(() => expect(print).toHaveBeenCalledWith(expect.any(String), { error: new TypeError(name) }));
+    stop.abort();
+    await running;
+  });
+
+  test.for([
+    ["NO_NODE", "/missing"],
+    ["INVALID_ARGUMENT", "relative"],
+  ] as const)("prints %s if a handler makes a wrong call", async ([code, path]) => {
+    const { client, print } = await open();
+    await failOnce(client, () => client.set(path, ""));
+    expect(print.mock.calls).toMatchObject([[expect.any(String), { error: { code } }]]);
+  });
+
+  test.for<[string, (signal: AbortSignal) => Promise<unknown>]>([
+    ["an AbortError", (signal) => delay(60_000, undefined, { signal })],
+    ["the signal's reason", (signal) => once(signal, "abort").then(() => signal.throwIfAborted())],
+  ])("prints nothing if a handler rejects with %s after an expiry", async ([, wait]) => {
+    const { server, client, print } = await open();
+    await failOnce(client, (signal) => {
+      server.expireSession(client.session.id);
+      return wait(signal);
+    });
+    expect(print).not.toHaveBeenCalled();
+  });
+
+  test("prints nothing with logger: false", async () => {
+    const { client, print } = await open({ logger: false });
+    await failOnce(client, () => Promise.reject(new Error("on purpose")));
+    expect(print).not.toHaveBeenCalled();
+  });
+});
