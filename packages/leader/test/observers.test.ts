@@ -1,3 +1,4 @@
+import { CreateMode } from "@quorate/protocol";
 import { beforeEach, describe, expect, it } from "vitest";
 import { type Consumer, consume, serveCall } from "../../../test/support/fake/consume.ts";
 import type { ZnodeTree } from "../../../test/support/fake/znode-tree.ts";
@@ -18,7 +19,7 @@ const served = <T>(call: Promise<T>): Promise<T> => serveCall(opened.driver, cal
 
 /** Creates the znode of another client's candidate. */
 function candidate(id: string): { readonly path: string; readonly asLeader: Leader } {
-  const { path, stat } = tree.create("/l/latch-", 3, 99n, id);
+  const { path, stat } = tree.create("/l/latch-", CreateMode.ephemeralSequential, 99n, id);
   return { path, asLeader: { id, fencingToken: stat.czxid, data: null } };
 }
 
@@ -70,7 +71,7 @@ describe("observe()", () => {
   it("yields a new contender whose sequence number precedes the leader's", async () => {
     tree.setNextSequence("/l", 5);
     const leaders = await observe(candidate("a").asLeader);
-    tree.create("/l/latch-0000000001", 0, 0n, "b");
+    tree.create("/l/latch-0000000001", CreateMode.persistent, 0n, "b");
     expect(await leaders.take()).toMatchObject([{ id: "b" }]);
   });
 

@@ -1,5 +1,5 @@
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
-import { ErrorCode } from "@quorate/protocol";
+import { CreateMode, ErrorCode } from "@quorate/protocol";
 import { beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import { serveCall, serveUntilIdle } from "../../../test/support/fake/consume.ts";
 import { flushMicrotasks, rejection, trackSettled } from "../../../test/support/fake/turns.ts";
@@ -90,7 +90,7 @@ describe("run()", () => {
 
   it("deletes its znode and rejects if the check for a higher priority fails", async () => {
     const { tree, session } = opened.driver;
-    const leader = tree.create("/l/latch-", 3, 99n).path;
+    const leader = tree.create("/l/latch-", CreateMode.ephemeralSequential, 99n).path;
     const running = rejection(new LeaderLatch(opened.client, "/l", { priority: 1 }).run(() => {}));
     await serve();
     tree.delete(leader);
@@ -102,11 +102,11 @@ describe("run()", () => {
 
   it("enqueues again without a warning if its znode is deleted while it waits with a priority", async () => {
     const { tree } = opened.driver;
-    tree.create("/l/latch-", 3, 99n);
+    tree.create("/l/latch-", CreateMode.ephemeralSequential, 99n);
     const running = new LeaderLatch(opened.client, "/l", { priority: 1 }).run(() => "result");
     await serve();
     for (const name of contenders()) tree.delete(`/l/${name}`);
-    const preferred = tree.create("/l/_c_x-p2-latch-", 3, 99n).path;
+    const preferred = tree.create("/l/_c_x-p2-latch-", CreateMode.ephemeralSequential, 99n).path;
     await serve();
     expect([contenders().length, warnings]).toEqual([2, []]);
     tree.delete(preferred);
@@ -116,7 +116,7 @@ describe("run()", () => {
   it("leads with a priority if only a lower priority is waiting", async () => {
     const running = new LeaderLatch(opened.client, "/l", { priority: 2 }).run(() => "result");
     await opened.driver.session.serve(1);
-    opened.driver.tree.create("/l/_c_x-p1-latch-", 3, 99n);
+    opened.driver.tree.create("/l/_c_x-p1-latch-", CreateMode.ephemeralSequential, 99n);
     expect(await served(running)).toBe("result");
   });
 });

@@ -1,3 +1,4 @@
+import { CreateMode } from "@quorate/protocol";
 import { beforeEach, describe, expect, it } from "vitest";
 import { consume, serveCall } from "../../../test/support/fake/consume.ts";
 import type { ZnodeTree } from "../../../test/support/fake/znode-tree.ts";
@@ -25,7 +26,7 @@ it("join() keeps a znode with the member's data until the member is closed", asy
 
 describe("members()", () => {
   it("returns each member's id, data and stat after a sync", async () => {
-    const { stat } = tree.create("/g/a", 0, 0n, "hello");
+    const { stat } = tree.create("/g/a", CreateMode.persistent, 0n, "hello");
     expect(await served(group.members())).toStrictEqual([{ id: "a", data: Buffer.from("hello"), stat }]);
     expect(opened.driver.session.log).toEqual(["sync /g", "getChildren /g", "getData /g/a"]);
   });
@@ -64,7 +65,7 @@ describe("watch()", () => {
   it("yields joined, updated and left as a member's znode changes", async () => {
     const events = consume(opened.driver, group.watch());
     await events.take();
-    const before = { id: "a", data: Buffer.from("1"), stat: tree.create("/g/a", 0, 0n, "1").stat };
+    const before = { id: "a", data: Buffer.from("1"), stat: tree.create("/g/a", CreateMode.persistent, 0n, "1").stat };
     expect(await events.take()).toEqual([{ type: "joined", member: before }]);
     const member = { id: "a", data: Buffer.from("2"), stat: tree.set("/g/a", "2") };
     expect(await events.take()).toEqual([{ type: "updated", member, before }]);

@@ -1,4 +1,5 @@
 import { hostname } from "node:os";
+import { CreateMode } from "@quorate/protocol";
 import { describe, expect, it, vi } from "vitest";
 import { rejection } from "../../../test/support/fake/turns.ts";
 import { type Lock, MultiLock, Mutex, ReadWriteLock, Semaphore } from "../src/index.ts";
@@ -9,7 +10,7 @@ import { a, b, tree, withLockDirectory } from "./support/lock-directory.ts";
 withLockDirectory();
 
 /** Enqueues a contender of the session 0x7. */
-const enqueue = (data = "") => tree.create("/l/lock-", 3, 7n, data);
+const enqueue = (data = "") => tree.create("/l/lock-", CreateMode.ephemeralSequential, 7n, data);
 const noAuth = -102;
 
 describe("holder() and queue()", () => {

@@ -1,3 +1,4 @@
+import { CreateMode } from "@quorate/protocol";
 import { expect, it } from "vitest";
 import { rejection, trackSettled } from "../../../test/support/fake/turns.ts";
 import type { ZnodeTree } from "../../../test/support/fake/znode-tree.ts";
@@ -77,12 +78,12 @@ it("hand-offs take no tokens from a contender whose name repeats in a recreated 
   await serveAll(a);
   const lease = await first;
   expect(lease.fencingToken).toBeGreaterThan(0n);
-  tree.create("/l/lock-", 3, 7n);
+  tree.create("/l/lock-", CreateMode.ephemeralSequential, 7n);
   void lease.release();
   await serveUntil(a, "exists", "/l/lock-");
   deleteDirectory("/l");
   await acquired(b);
-  expect(tree.create("/l/lock-", 3, 7n).path).toBe("/l/lock-0000000001");
+  expect(tree.create("/l/lock-", CreateMode.ephemeralSequential, 7n).path).toBe("/l/lock-0000000001");
   await a.session.serve(2);
   expect(second.state).toBe("pending");
 });

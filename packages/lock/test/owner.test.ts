@@ -1,4 +1,5 @@
 import { AsyncResource } from "node:async_hooks";
+import { CreateMode } from "@quorate/protocol";
 import { beforeEach, describe, expect, it } from "vitest";
 import { type AcquireOptions, Mutex, runAsOwner } from "../src/index.ts";
 import { mutexOf } from "./support/contender.ts";
@@ -100,7 +101,7 @@ describe("with reentrant", () => {
   );
 
   it("acquire() rejects with the server's error", async () => {
-    tree.create("/second", 1, 7n);
+    tree.create("/second", CreateMode.ephemeral, 7n);
     await expect(served(second.acquire({ owner }))).rejects.toMatchObject({ code: "NO_CHILDREN_FOR_EPHEMERALS" });
   });
 

@@ -1,4 +1,4 @@
-import { OpCode, type Operation, Permission, type Stat } from "@quorate/protocol";
+import { CreateMode, OpCode, type Operation, Permission, type Stat } from "@quorate/protocol";
 import { systemRandom } from "../../../packages/core/src/runtime/random.ts";
 import { openAcl } from "../../../packages/testing/src/embedded/acl/access-control.ts";
 import { commands } from "../../../packages/testing/src/embedded/requests/commands.ts";
@@ -60,14 +60,19 @@ export class ZnodeTree {
     this.#get(path).creations = next;
   }
 
-  create(path: string, flags = 0, owner = 0n, data = ""): { readonly path: string; readonly stat: Stat } {
+  create(
+    path: string,
+    flags: number = CreateMode.persistent,
+    owner = 0n,
+    data = "",
+  ): { readonly path: string; readonly stat: Stat } {
     const request = { path, flags, data: Buffer.from(data), acl: openAcl };
     return this.apply({ op: "create2", ...request }, owner) as { path: string; stat: Stat };
   }
 
   /** Creates a znode that no client has permission to read. */
   createUnreadable(path: string): void {
-    this.apply({ op: "create2", path, flags: 0, data: null, acl: unreadableAcl });
+    this.apply({ op: "create2", path, flags: CreateMode.persistent, data: null, acl: unreadableAcl });
   }
 
   set(path: string, data: string, version = -1): Stat {

@@ -1,4 +1,4 @@
-import { ErrorCode } from "@quorate/protocol";
+import { CreateMode, ErrorCode } from "@quorate/protocol";
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import { type Opened, openClient } from "../../../../test/support/fake/open-client.ts";
 import { flushMicrotasks, rejection, trackSettled } from "../../../../test/support/fake/turns.ts";
@@ -47,7 +47,7 @@ describe("a protected create", () => {
 
   it.each(["client", "session"] as const)("on a %s finds its znode after a lost response", async (whose) => {
     const { client, driver } = opened;
-    driver.tree.create("/l/_c_other-n-", 3, 9n);
+    driver.tree.create("/l/_c_other-n-", CreateMode.ephemeralSequential, 9n);
     const creating = (whose === "client" ? client : client.session).create("/l/n-", null, options);
     await driver.session.loseResponses();
     await driver.session.connect();

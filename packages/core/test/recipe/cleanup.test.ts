@@ -1,4 +1,4 @@
-import { ErrorCode } from "@quorate/protocol";
+import { CreateMode, ErrorCode } from "@quorate/protocol";
 import { beforeEach, describe, expect, it, vi } from "vitest";
 import { rejection } from "../../../../test/support/fake/turns.ts";
 import { cleanupTimeoutMs, deleteOwnNode, logFailedCleanup, unlessAbandoned } from "../../src/recipe/cleanup.ts";
@@ -9,7 +9,7 @@ const { logger, errors } = errorLogForEach();
 const opened = clientForEach({ logger, sessionTimeoutMs: 600_000 });
 
 describe("deleteOwnNode()", () => {
-  beforeEach(() => void opened.driver.tree.create("/mine", 1, 1n));
+  beforeEach(() => void opened.driver.tree.create("/mine", CreateMode.ephemeral, 1n));
 
   it("retries a throttled delete until the znode is gone", async () => {
     const deleting = deleteOwnNode(opened.client.session, "/mine");
@@ -51,7 +51,7 @@ describe("30 s after a failed deleteOwnNode(), the session", () => {
   /** Fails the delete of a znode whose create is the last write that the session has seen. */
   async function failDelete(path: string, code: number = ErrorCode.NO_AUTH, ownerId = 1n): Promise<void> {
     const { session, tree } = opened.driver;
-    tree.create(path, 1, ownerId);
+    tree.create(path, CreateMode.ephemeral, ownerId);
     const [stat] = await Promise.all([opened.client.exists(path), session.serve()]);
     session.lastZxid = stat?.czxid;
     const failing = rejection(deleteOwnNode(opened.client.session, path));
@@ -86,7 +86,7 @@ describe("30 s after a failed deleteOwnNode(), the session", () => {
     const { tree } = opened.driver;
     await failDelete("/mine");
     tree.delete("/mine");
-    tree.create("/mine", 1, 9n);
+    tree.create("/mine", CreateMode.ephemeral, 9n);
     await serveRetry(ErrorCode.NO_AUTH);
     expect(tree.paths).toEqual(["/", "/mine"]);
   });
@@ -98,7 +98,7 @@ describe("30 s after a failed deleteOwnNode(), the session", () => {
     await session.respondWithError(ErrorCode.THROTTLED_OP);
     await session.serve(1);
     tree.delete("/mine");
-    tree.create("/mine", 1, 9n);
+    tree.create("/mine", CreateMode.ephemeral, 9n);
     await vi.advanceTimersByTimeAsync(1_000);
     await session.serve();
     expect(tree.paths).toEqual(["/", "/mine"]);

@@ -1,3 +1,4 @@
+import { CreateMode } from "@quorate/protocol";
 import { beforeEach, describe, expect, it, vi } from "vitest";
 import { stat } from "../../../../test/support/fake/stat.ts";
 import { DeletionWatch } from "../../src/recipe/deletion-watch.ts";
@@ -9,12 +10,12 @@ const opened = clientForEach();
 let czxid: bigint;
 
 beforeEach(() => {
-  czxid = opened.driver.tree.create(path, 1, 1n).stat.czxid;
+  czxid = opened.driver.tree.create(path, CreateMode.ephemeral, 1n).stat.czxid;
 });
 
 function replace(): void {
   opened.driver.tree.delete(path);
-  opened.driver.tree.create(path, 1, 2n);
+  opened.driver.tree.create(path, CreateMode.ephemeral, 2n);
 }
 
 function hold(fencingToken = czxid): NodeLease {

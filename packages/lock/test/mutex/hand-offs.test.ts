@@ -1,6 +1,6 @@
 import { getEventListeners } from "node:events";
 import type { Lease } from "@quorate/core";
-import { ErrorCode } from "@quorate/protocol";
+import { CreateMode, ErrorCode } from "@quorate/protocol";
 import { beforeEach, describe, expect, it, vi } from "vitest";
 import { rejection, trackSettled } from "../../../../test/support/fake/turns.ts";
 import { Mutex } from "../../src/index.ts";
@@ -224,7 +224,7 @@ describe("fencingToken with handOffs", () => {
       const { lease, next } = await twoTasks();
       const token = lease.fencingToken;
       tree.set("/l", "");
-      a.session.lastZxid = tree.create(`/l/${name}`, 3, 7n).stat.czxid;
+      a.session.lastZxid = tree.create(`/l/${name}`, CreateMode.ephemeralSequential, 7n).stat.czxid;
       await served(lease.release());
       const second = await served(next);
       expect(second.fencingToken).toBe(token + 1n);
@@ -237,7 +237,7 @@ describe("fencingToken with handOffs", () => {
   it("comes from a new znode if the shared znode is missing from a listing with other contenders", async () => {
     const { lease, next, znode } = await twoTasks();
     expect(lease.fencingToken).toBeGreaterThan(0n);
-    a.session.lastZxid = tree.create("/l/lock-", 3, 7n).stat.czxid;
+    a.session.lastZxid = tree.create("/l/lock-", CreateMode.ephemeralSequential, 7n).stat.czxid;
     tree.delete(znode);
     await served(lease.release());
     expect(await stateOf(next)).toBe("pending");
@@ -256,7 +256,7 @@ describe("fencingToken with handOffs", () => {
   ])("comes from a new znode if %s during the hand-off", async (_, op, disturb) => {
     const { lease, next } = await twoTasks();
     tree.set("/l", String(lease.fencingToken));
-    const { czxid } = tree.create("/l/_c_x-lock-", 3, 7n).stat;
+    const { czxid } = tree.create("/l/_c_x-lock-", CreateMode.ephemeralSequential, 7n).stat;
     void lease.release();
     await serveUntil(a, op);
     await disturb();

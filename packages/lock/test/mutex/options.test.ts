@@ -1,3 +1,4 @@
+import { CreateMode } from "@quorate/protocol";
 import { expect, it, vi } from "vitest";
 import { Mutex } from "../../src/index.ts";
 import { mutexOf } from "../support/contender.ts";
@@ -29,7 +30,7 @@ it.each(["holder", "revoke"] as const)("%s() rejects an unknown option", async (
 });
 
 it.each(["extraLockPatterns", "admit"])("acquire() waits for a contender that matches %s", async (option) => {
-  tree.create("/l/x__lock__", 3, 7n);
+  tree.create("/l/x__lock__", CreateMode.ephemeralSequential, 7n);
   expect(await stateOf(new Mutex(a.client, "/l", { [option]: ["__lock__"] }).acquire())).toBe("pending");
 });
 

@@ -1,5 +1,5 @@
 import type { Lease } from "@quorate/core";
-import { ErrorCode } from "@quorate/protocol";
+import { CreateMode, ErrorCode } from "@quorate/protocol";
 import { describe, expect, it, vi } from "vitest";
 import { rejection } from "../../../../test/support/fake/turns.ts";
 import { type LockContender, Mutex, revokeContender } from "../../src/index.ts";
@@ -14,7 +14,7 @@ const holder = (): Promise<LockContender | undefined> => served(mutexOf(b).holde
 
 /** Adds a contender of another library, whose data is its id. */
 function enqueue(id: string): Pick<LockContender, "path" | "fencingToken"> {
-  const { path, stat } = tree.create("/l/lock-", 3, 7n, id);
+  const { path, stat } = tree.create("/l/lock-", CreateMode.ephemeralSequential, 7n, id);
   return { path, fencingToken: stat.czxid };
 }
 

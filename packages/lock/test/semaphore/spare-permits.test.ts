@@ -1,3 +1,4 @@
+import { CreateMode } from "@quorate/protocol";
 import { describe, expect, it, vi } from "vitest";
 import { trackSettled } from "../../../../test/support/fake/turns.ts";
 import type { ZnodeTree } from "../../../../test/support/fake/znode-tree.ts";
@@ -26,7 +27,6 @@ withThreeContenders((three) => {
 
 const noNode = -101;
 const noAuth = -102;
-const sequential = 2;
 const counts = () => ({ waiters: tree.children("/s/locks").length, permits: tree.children("/s/leases").length });
 const sent = (prefix: string) => a.session.log.filter((request) => request.startsWith(prefix)).length;
 
@@ -37,7 +37,8 @@ function acquire(limit: Limit, options?: SemaphoreAcquireOptions) {
 
 /** Adds a waiter of another session that never takes its turn, and returns its path. */
 function stalled(limit: number, permits = 1): string {
-  return tree.create(`/s/locks/_c_x-of${limit}-${"f".repeat(16)}-${permits}-lock-`, sequential).path;
+  return tree.create(`/s/locks/_c_x-of${limit}-${"f".repeat(16)}-${permits}-lock-`, CreateMode.persistentSequential)
+    .path;
 }
 
 /** Serves `a` until it is idle. The calls of one group resolve a tick apart. */
@@ -117,7 +118,10 @@ describe("acquire() behind another client's waiter", () => {
   it.each(["the blocking waiter leaves", "its client makes another call"])(
     "notices released permits only when %s",
     async (event) => {
-      const held = Array.from({ length: 6 }, () => tree.create("/s/leases/lease-", sequential).path);
+      const held = Array.from(
+        { length: 6 },
+        () => tree.create("/s/leases/lease-", CreateMode.persistentSequential).path,
+      );
       const [, blocker] = [stalled(9), stalled(9), stalled(9), stalled(9)];
       acquire(9);
       await serve();
@@ -143,7 +147,7 @@ describe("acquire() behind another client's waiter", () => {
 
   it("leaves enough permits for the earlier waiters", async () => {
     stalled(6, 2);
-    tree.create("/s/leases/lease-", sequential);
+    tree.create("/s/leases/lease-", CreateMode.persistentSequential);
     for (let call = 0; call < 2; call++) acquire(6, { permits: 2 });
     await serve();
     expect([grants, counts()]).toEqual([[0], { waiters: 2, permits: 3 }]);
@@ -156,7 +160,7 @@ describe("acquire() behind another client's waiter", () => {
     ["a waiter of Curator", "_c_x-lock-"],
     ["a waiter that states only a limit", "_c_x-of9-lock-"],
   ])("waits until %s has left, and then passes the others", async (_, name) => {
-    const { path } = tree.create(`/s/locks/${name}`, sequential);
+    const { path } = tree.create(`/s/locks/${name}`, CreateMode.persistentSequential);
     for (let waiter = 0; waiter < 3; waiter++) stalled(9);
     acquire(9);
     await serve();
@@ -293,7 +297,7 @@ describe("calls that are admitted together", () => {
 
   it("keep only the permits that fit the limit if other clients were faster", async () => {
     await admitTogether({}, {});
-    for (let permit = 0; permit < 8; permit++) tree.create("/s/leases/lease-", sequential);
+    for (let permit = 0; permit < 8; permit++) tree.create("/s/leases/lease-", CreateMode.persistentSequential);
     await serve();
     expect([grants, counts()]).toEqual([[0], { waiters: 2, permits: 9 }]);
   });
@@ -364,7 +368,7 @@ describe("calls that are admitted together", () => {
 
 describe("a call that times out while permits are spare", () => {
   it("is admitted if one more count covers it", async () => {
-    const held = Array.from({ length: 7 }, () => tree.create("/s/leases/lease-", sequential).path);
+    const held = Array.from({ length: 7 }, () => tree.create("/s/leases/lease-", CreateMode.persistentSequential).path);
     for (let waiter = 0; waiter < 3; waiter++) stalled(9);
     acquire(9, { timeoutMs: 50 });
     await serve();
@@ -399,7 +403,7 @@ describe("a call that times out while permits are spare", () => {
   });
 
   it("is not overtaken by a later call in its turn while it still takes its permit", async () => {
-    const held = Array.from({ length: 7 }, () => tree.create("/s/leases/lease-", sequential).path);
+    const held = Array.from({ length: 7 }, () => tree.create("/s/leases/lease-", CreateMode.persistentSequential).path);
     const earlier = [stalled(9), stalled(9), stalled(9)];
     acquire(9, { timeoutMs: 50 });
     await serve();
@@ -432,7 +436,7 @@ describe("a call that times out while permits are spare", () => {
   });
 
   it("rejects without using its extension if it is first and too few permits are free", async () => {
-    tree.create("/s/leases/lease-", sequential);
+    tree.create("/s/leases/lease-", CreateMode.persistentSequential);
     const earlier = [stalled(2), stalled(2)];
     const call = acquire(2, { permits: 2, timeoutMs: 50 });
     await serve();

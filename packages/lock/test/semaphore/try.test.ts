@@ -1,4 +1,5 @@
 import type { Lease } from "@quorate/core";
+import { CreateMode } from "@quorate/protocol";
 import { describe, expect, it, vi } from "vitest";
 import { trackSettled } from "../../../../test/support/fake/turns.ts";
 import type { ZnodeTree } from "../../../../test/support/fake/znode-tree.ts";
@@ -47,7 +48,7 @@ describe("Semaphore.tryAcquire() for one permit", () => {
     { limit: 2, granted: 0 },
     { limit: 3, granted: 1 },
   ])("counts the client's own waiter once: $granted of $limit permits", async ({ limit, granted }) => {
-    tree.create(`/s/locks/_c_x-${"f".repeat(16)}-1-lock-`, 2);
+    tree.create(`/s/locks/_c_x-${"f".repeat(16)}-1-lock-`, CreateMode.persistentSequential);
     await blocked(a, semaphoreOf(a, limit).acquire());
     expect(await grantedOf(a, limit, 2)).toBe(granted);
     expect(await grantedOf(a, limit, 1)).toBe(0);

@@ -1,4 +1,4 @@
-import { ErrorCode } from "@quorate/protocol";
+import { CreateMode, ErrorCode } from "@quorate/protocol";
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import type { FakeDriver } from "../../../../../test/support/fake/fake-driver.ts";
 import { openClient } from "../../../../../test/support/fake/open-client.ts";
@@ -115,7 +115,7 @@ describe("an aborted keep()", () => {
   });
 
   it("deletes the ephemeral znode of a replacement that was in flight", async () => {
-    tree().create("/n", 1, 99n, "theirs");
+    tree().create("/n", CreateMode.ephemeral, 99n, "theirs");
     const abort = await started("ephemeral");
     await driver.session.serve(2);
     expect(pending()).toEqual(["multi"]);
@@ -125,7 +125,7 @@ describe("an aborted keep()", () => {
   });
 
   it.each(["arrives", "is lost"])("leaves a persistent znode that it took over if the response %s", async (how) => {
-    tree().create("/n", 0, 0n, "theirs");
+    tree().create("/n", CreateMode.persistent, 0n, "theirs");
     const abort = await started("persistent");
     await driver.session.serve(2);
     expect(pending()).toEqual(["multi"]);
@@ -139,13 +139,13 @@ describe("an aborted keep()", () => {
     const abort = await started("persistent");
     await driver.session.disconnect();
     await abort();
-    tree().create("/n", 0, 0n, "1");
+    tree().create("/n", CreateMode.persistent, 0n, "1");
     await reconnect();
     expect([tree().paths, logged.includes(left)]).toEqual([["/", "/n"], true]);
   });
 
   it("leaves an ephemeral znode that the session had before the call", async () => {
-    tree().create("/n", 1, driver.session.id, "earlier");
+    tree().create("/n", CreateMode.ephemeral, driver.session.id, "earlier");
     const abort = await started("ephemeral");
     await driver.session.serve(1);
     await abort();
@@ -199,7 +199,7 @@ describe("EphemeralNode.close()", () => {
     expect(pending()).toEqual(["delete"]);
     await driver.session.respondWithError(ErrorCode.THROTTLED_OP);
     tree().delete("/n");
-    tree().create("/n", 0, 0n, "1");
+    tree().create("/n", CreateMode.persistent, 0n, "1");
     await settle();
     expect(tree().paths).toEqual(["/", "/n"]);
   });
@@ -210,7 +210,7 @@ describe("EphemeralNode.close()", () => {
     await driver.session.serve(2);
     expect(pending()).toEqual(["create2"]);
     await driver.session.disconnect();
-    tree().create("/n", 0, 0n, "1");
+    tree().create("/n", CreateMode.persistent, 0n, "1");
     await reconnect();
     void node.close();
     await settle();

@@ -1,4 +1,4 @@
-import { ErrorCode } from "@quorate/protocol";
+import { CreateMode, ErrorCode } from "@quorate/protocol";
 import { describe, expect, it, vi } from "vitest";
 import { trackSettled } from "../../../../../test/support/fake/turns.ts";
 import {
@@ -89,7 +89,7 @@ describe("after a lost response", () => {
     await process.expire("linger");
     await process.connect();
     tree.delete("/n");
-    tree.create("/n", 1, process.session.id, "1");
+    tree.create("/n", CreateMode.ephemeral, process.session.id, "1");
     await process.serveUntil("setData");
     expect(setting.state).toBe("pending");
     await run();
@@ -172,7 +172,7 @@ describe("after a lost response", () => {
     await process.serveUntil("setData");
     await process.disconnect("applied");
     tree.delete("/n");
-    tree.create("/n", 1, 99n, "2");
+    tree.create("/n", CreateMode.ephemeral, 99n, "2");
     void node.close();
     await process.reconnect();
     expect([tree.data("/n"), process.logged]).toEqual(["2", []]);
@@ -398,7 +398,7 @@ describe("without read permission", () => {
     "warn: cannot create /n: a znode exists there and the client has no read permission; waiting until it is deleted";
 
   function createUnreadable(): void {
-    tree.create("/n", 1, 99n, "theirs");
+    tree.create("/n", CreateMode.ephemeral, 99n, "theirs");
     deny("/n", "read");
   }
 
@@ -504,7 +504,7 @@ describe("without read permission", () => {
   });
 
   it("for the parent, keep() waits for another znode with a watch on that znode alone", async () => {
-    tree.create("/n", 1, 99n);
+    tree.create("/n", CreateMode.ephemeral, 99n);
     deny("/", "read");
     const process = await start();
     const keeping = process.keeping("1", { mode: "persistent" });

@@ -1,5 +1,5 @@
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
-import { ErrorCode } from "@quorate/protocol";
+import { CreateMode, ErrorCode } from "@quorate/protocol";
 import { describe, expect, it, vi } from "vitest";
 import { rejection, trackSettled } from "../../../../../test/support/fake/turns.ts";
 import type { Data } from "../../../src/arguments/arguments.ts";
@@ -105,7 +105,7 @@ describe("keep()", () => {
   });
 
   it("leaves a persistent znode that it could not mark if it is aborted", async () => {
-    tree.create("/n", 0, 0n, "theirs");
+    tree.create("/n", CreateMode.persistent, 0n, "theirs");
     deny("/n", "create");
     const process = await start();
     const controller = new AbortController();

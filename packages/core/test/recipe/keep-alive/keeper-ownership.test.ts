@@ -1,4 +1,4 @@
-import { ErrorCode } from "@quorate/protocol";
+import { CreateMode, ErrorCode } from "@quorate/protocol";
 import { describe, expect, it } from "vitest";
 import { trackSettled } from "../../../../../test/support/fake/turns.ts";
 import {
@@ -159,7 +159,7 @@ describe.each([
 
 describe("keep() over another session's ephemeral znode", () => {
   it.each([0, 1])("creates a znode that a late delete of version %i does not match", async (version) => {
-    tree.create("/n", 1, 99n);
+    tree.create("/n", CreateMode.ephemeral, 99n);
     if (version === 1) tree.set("/n", "theirs");
     const process = await start();
     await process.keep();
@@ -179,7 +179,7 @@ describe("keep() over another session's ephemeral znode", () => {
     ["written", () => tree.set("/n", "again")],
     ["deleted", () => tree.delete("/n")],
   ])("reads the path again if the znode is %s just before the replacement", async (_, change) => {
-    tree.create("/n", 1, 99n);
+    tree.create("/n", CreateMode.ephemeral, 99n);
     const process = await start();
     const keeping = process.keeping();
     await process.serveUntil("multi");
@@ -189,14 +189,14 @@ describe("keep() over another session's ephemeral znode", () => {
   });
 
   it("deletes only the version that it has read if the driver has no transactions", async () => {
-    tree.create("/n", 1, 99n);
+    tree.create("/n", CreateMode.ephemeral, 99n);
     const process = await start("transactions");
     process.keeping();
     expect(await process.serveUntil("delete")).toMatchObject({ path: "/n", version: 0 });
   });
 
   it("creates the znode if the other one is deleted just before the read", async () => {
-    tree.create("/n", 1, 99n);
+    tree.create("/n", CreateMode.ephemeral, 99n);
     const process = await start();
     const keeping = process.keeping();
     await process.serveUntil("exists");
@@ -206,7 +206,7 @@ describe("keep() over another session's ephemeral znode", () => {
   });
 
   it("rejects with NO_AUTH if it has no permission to delete the znode", async () => {
-    tree.create("/n", 1, 99n, "theirs");
+    tree.create("/n", CreateMode.ephemeral, 99n, "theirs");
     deny("/", "delete");
     await expect((await start()).keep()).rejects.toMatchObject({ code: "NO_AUTH" });
     expect(tree.data("/n")).toBe("theirs");
@@ -216,7 +216,7 @@ describe("keep() over another session's ephemeral znode", () => {
     ["resolves", "stays", "done"],
     ["rejects", "is deleted", "failed"],
   ])("%s if the parent's ACL forbids creates after the replacement, and the znode %s", async (_, znode, state) => {
-    tree.create("/n", 1, 99n);
+    tree.create("/n", CreateMode.ephemeral, 99n);
     const process = await start();
     const keeping = process.keeping();
     await process.serveUntil("multi");
@@ -230,7 +230,7 @@ describe("keep() over another session's ephemeral znode", () => {
   it.each([{ missing: [] }, { missing: ["transactions"] }] as const)(
     "rejects with NO_AUTH if creates are forbidden after an unconfirmed replacement, without $missing",
     async ({ missing }) => {
-      tree.create("/n", 1, 99n);
+      tree.create("/n", CreateMode.ephemeral, 99n);
       const process = await start(...missing);
       const keeping = process.keeping();
       await process.serveUntil(missing.length === 0 ? "multi" : "delete");
@@ -242,22 +242,22 @@ describe("keep() over another session's ephemeral znode", () => {
   );
 
   it("replaces the znode that the older session creates while the node has no session", async () => {
-    tree.create("/n", 1, 99n);
+    tree.create("/n", CreateMode.ephemeral, 99n);
     const process = await start();
     const node = await process.keep();
     await process.expire("linger");
     await process.reconnect();
     await process.expire();
-    tree.create("/n", 1, 99n, "theirs");
+    tree.create("/n", CreateMode.ephemeral, 99n, "theirs");
     await process.reconnect();
     expect([reasonOf(node), tree.data("/n")]).toEqual(["present", "1"]);
   });
 
   it("yields if the older session replaces the znode in turn", async () => {
-    tree.create("/n", 1, 99n);
+    tree.create("/n", CreateMode.ephemeral, 99n);
     const node = await (await start()).keep();
     tree.delete("/n");
-    tree.create("/n", 1, 99n, "theirs");
+    tree.create("/n", CreateMode.ephemeral, 99n, "theirs");
     await run();
     expect([reasonOf(node), tree.data("/n")]).toEqual(["occupied", "theirs"]);
   });
@@ -265,7 +265,7 @@ describe("keep() over another session's ephemeral znode", () => {
 
 describe("keep() over another process's persistent znode", () => {
   async function takingOver(...missing: Parameters<typeof start>) {
-    tree.create("/n", 0, 0n, "theirs");
+    tree.create("/n", CreateMode.persistent, 0n, "theirs");
     const process = await start(...missing);
     return { process, keeping: process.keeping("1", { mode: "persistent" }) };
   }
@@ -309,7 +309,7 @@ describe("keep() over another process's persistent znode", () => {
   });
 
   it("leaves the znode without a warning if it is aborted after the server has rejected the takeover", async () => {
-    tree.create("/n", 0, 0n, "1");
+    tree.create("/n", CreateMode.persistent, 0n, "1");
     const process = await start();
     const controller = new AbortController();
     process.rejects = { multi: ErrorCode.THROTTLED_OP };
@@ -365,7 +365,7 @@ describe("keep() over another process's persistent znode", () => {
   });
 
   it("deletes its mark and writes no data if it is aborted after the mark's response was lost", async () => {
-    tree.create("/n", 0, 0n, "theirs");
+    tree.create("/n", CreateMode.persistent, 0n, "theirs");
     const process = await start("transactions");
     const controller = new AbortController();
     process.keeping("1", { mode: "persistent", signal: controller.signal });
@@ -378,7 +378,7 @@ describe("keep() over another process's persistent znode", () => {
   });
 
   it("yields to a process that takes the znode over while it is unhealthy at its start", async () => {
-    tree.create("/n", 0, 0n, "theirs");
+    tree.create("/n", CreateMode.persistent, 0n, "theirs");
     const old = await start();
     old.isHealthy = false;
     const node = await old.keep("old", { mode: "persistent", healthCheck: old.healthCheck });
@@ -393,14 +393,14 @@ describe("keep() over another process's persistent znode", () => {
 
 describe("a znode of another kind at the path", () => {
   it("makes keep() in mode ephemeral reject with NODE_EXISTS", async () => {
-    tree.create("/n", 0, 0n, "theirs");
+    tree.create("/n", CreateMode.persistent, 0n, "theirs");
     const process = await start();
     await expect(process.keep()).rejects.toMatchObject({ code: "NODE_EXISTS" });
     expect([tree.data("/n"), tree.watched, process.logged]).toEqual(["theirs", [], []]);
   });
 
   it.each(["persistent", "container"] as const)("makes keep() in mode %s wait for its deletion", async (mode) => {
-    tree.create("/n", 1, 99n, "theirs");
+    tree.create("/n", CreateMode.ephemeral, 99n, "theirs");
     const process = await start();
     const keeping = process.keeping("1", { mode });
     await run(1_000);
@@ -411,7 +411,7 @@ describe("a znode of another kind at the path", () => {
   });
 
   it("does not delay keep() if it is replaced just before the watch is set", async () => {
-    tree.create("/n", 1, 99n);
+    tree.create("/n", CreateMode.ephemeral, 99n);
     const process = await start();
     const keeping = process.keeping("1", { mode: "persistent" });
     await process.serveUntil("exists");
@@ -433,7 +433,7 @@ describe("a znode of another kind at the path", () => {
   it("makes set() of a persistent node wait until it has been written", async () => {
     const node = await (await start()).keep("1", { mode: "persistent" });
     tree.delete("/n");
-    tree.create("/n", 1, 99n);
+    tree.create("/n", CreateMode.ephemeral, 99n);
     const setting = trackSettled(node.set("2"));
     await run();
     expect(setting.state).toBe("pending");

@@ -1,4 +1,4 @@
-import { ErrorCode } from "@quorate/protocol";
+import { CreateMode, ErrorCode } from "@quorate/protocol";
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import type { FakeDriver } from "../../../../../test/support/fake/fake-driver.ts";
 import { openClient } from "../../../../../test/support/fake/open-client.ts";
@@ -8,7 +8,6 @@ import type { KeepOptions } from "../../../src/recipe/keep-alive/options.ts";
 import { EphemeralNode } from "../../../src/recipe/keep-alive.ts";
 
 const someoneElse = 99n;
-const ephemeral = 1;
 
 let client: Client;
 let driver: FakeDriver;
@@ -84,7 +83,7 @@ describe("EphemeralNode", () => {
     const node = await kept();
     await driver.session.disconnect();
     tree().delete("/n");
-    const { stat } = tree().create("/n", ephemeral, someoneElse, "theirs");
+    const { stat } = tree().create("/n", CreateMode.ephemeral, someoneElse, "theirs");
     const closing = node.close();
     await driver.session.connect();
     await served(closing);
@@ -106,7 +105,7 @@ describe("EphemeralNode", () => {
       const [asked] = driver.session.open;
       expect(asked?.operation).toMatchObject({ op: how === "removed" ? "delete" : "setData", path: "/n", version: 1 });
       tree().delete("/n");
-      tree().create("/n", ephemeral, someoneElse, "theirs");
+      tree().create("/n", CreateMode.ephemeral, someoneElse, "theirs");
       await driver.session.serve();
       expect(tree().data("/n")).toBe("theirs");
       expect([changing.state, reasonOf(node)]).toEqual(
@@ -213,7 +212,7 @@ describe("EphemeralNode after session expiry", () => {
     const node = await kept();
     const { session } = driver;
     await session.endAtServer();
-    tree().create("/n", ephemeral, someoneElse, "theirs");
+    tree().create("/n", CreateMode.ephemeral, someoneElse, "theirs");
     await session.expire();
     await driver.session.connect();
     await driver.session.serve();
@@ -270,7 +269,7 @@ describe("EphemeralNode in ttl mode", () => {
   const touches = (): number => driver.session.takeLog().filter((entry) => entry.startsWith("setData")).length;
 
   it("rewrites its data three times per ttlMs", async () => {
-    tree().create("/n", 0, 0n, "the process before");
+    tree().create("/n", CreateMode.persistent, 0n, "the process before");
     await kept("1", { mode: "ttl", ttlMs: 900 });
     expect(tree().data("/n")).toBe("1");
     for (let third = 0; third < 3; third++) {

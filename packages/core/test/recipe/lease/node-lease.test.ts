@@ -1,5 +1,5 @@
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
-import { ErrorCode } from "@quorate/protocol";
+import { CreateMode, ErrorCode } from "@quorate/protocol";
 import { afterEach, beforeEach, describe, expect, expectTypeOf, it, vi } from "vitest";
 import type { Opened } from "../../../../../test/support/fake/open-client.ts";
 import { flushMicrotasks, rejection, trackSettled } from "../../../../../test/support/fake/turns.ts";
@@ -69,7 +69,7 @@ function thrown(act: () => void): unknown {
 
 beforeEach(() => {
   opened.driver.tree.create("/l");
-  opened.driver.tree.create(path, 1, 1n);
+  opened.driver.tree.create(path, CreateMode.ephemeral, 1n);
 });
 
 describe("a held NodeLease", () => {
@@ -471,7 +471,7 @@ describe("release()", () => {
     const lease = hold();
     await setWatch();
     await evict();
-    opened.driver.tree.create(path, 1, 2n);
+    opened.driver.tree.create(path, CreateMode.ephemeral, 2n);
     const releasing = lease.release();
     await opened.driver.session.serve();
     await releasing;

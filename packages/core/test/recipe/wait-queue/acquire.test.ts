@@ -1,5 +1,5 @@
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
-import { ErrorCode } from "@quorate/protocol";
+import { CreateMode, ErrorCode } from "@quorate/protocol";
 import { beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import { flushMicrotasks, rejection, trackSettled } from "../../../../../test/support/fake/turns.ts";
 import {
@@ -40,7 +40,7 @@ async function expectHeld(acquiring: ReturnType<typeof acquireLease>): Promise<v
 
 /** Adds a contender of another session, and returns its path. */
 function addOther(): string {
-  return opened.driver.tree.create("/l/lock-", 3, 9n).path;
+  return opened.driver.tree.create("/l/lock-", CreateMode.ephemeralSequential, 9n).path;
 }
 
 /** The paths of this session's contenders. */
