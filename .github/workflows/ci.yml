@@ -8,7 +8,8 @@ permissions:
   contents: read
 
 jobs:
-  # An early result for a pull request. `test` repeats these steps, because its summary checks that every file has run.
+  # Each supported Node.js, and an early result for a pull request.
+  # `test` repeats these steps, because its summary checks that every file has run.
   quick:
     runs-on: ubuntu-latest
     timeout-minutes: 35
@@ -16,7 +17,7 @@ jobs:
       fail-fast: false
       matrix:
         # The npm package `zookeeper` does not compile on Node.js 26, and the checks and the other tiers need it.
-        node: ["24", "26"]
+        node: ["20.19", "22", "24", "26"]
     steps:
       - uses: actions/checkout@v5
         with: { persist-credentials: false }
@@ -27,16 +28,12 @@ jobs:
         if: ${{ !cancelled() && matrix.node == '24' }}
   test:
     runs-on: ubuntu-latest
-    timeout-minutes: 110
-    strategy:
-      fail-fast: false
-      matrix:
-        node: ["20.19", "22", "24"]
+    timeout-minutes: 120
     steps:
       - uses: actions/checkout@v5
         with: { persist-credentials: false }
       - uses: actions/setup-node@v5
-        with: { node-version: "${{ matrix.node }}", cache: npm }
+        with: { node-version: "24", cache: npm }
       # `npm test`, the static checks, then the remaining tiers: see test/README.md.
       - run: .ci/run
         # Installs the system packages with sudo, and fails instead of skipping the tests that need them.
