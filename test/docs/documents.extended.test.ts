@@ -112,6 +112,12 @@ test("the manual's index starts with a guide of eleven pages and at most 17,800 
   expect(words, "move rare cases to a page outside the guide").toBeLessThanOrEqual(17_800);
 });
 
+test("the manual has at most 86,500 words", () => {
+  const pages = documents().filter(({ path }) => path.startsWith("docs/"));
+  const words = pages.reduce((sum, { text }) => sum + countAllWords(text), 0);
+  expect(words, "remove repetition to make room for new text").toBeLessThanOrEqual(86_500);
+});
+
 test("the upgrade guide has at most 2,800 words", () => {
   expect(countAllWords(readFileSync("docs/reference/upgrading.md", "utf8"))).toBeLessThanOrEqual(2_800);
 });
