@@ -1,6 +1,5 @@
 import { type Client, QuorateError } from "@quorate/core";
-import { checkInteger, nextTimer, onceAborted } from "@quorate/core/internal";
-import type { AttemptOptions } from "./mutex/layers.ts";
+import { checkInteger, nextTimer, onceAborted, type TimeoutExtension } from "@quorate/core/internal";
 
 export interface PendingOptions {
   /**
@@ -19,13 +18,16 @@ export class PendingLimitError extends QuorateError {
   readonly code = "PENDING_LIMIT";
 }
 
+/** A new object for each call. `signal` combines the caller's signal and timeout. */
+type PendingCall = { signal: AbortSignal | undefined; waits: boolean; extension?: TimeoutExtension | undefined };
+
 /** Calls `acquire`, or rejects with PendingLimitError if the call would wait and too many others are pending. */
-export type PendingLimit = <T>(call: AttemptOptions, acquire: () => Promise<T>) => Promise<T>;
+export type PendingLimit = <T>(call: PendingCall, acquire: () => Promise<T>) => Promise<T>;
 
 export const unlimited: PendingLimit = (_, acquire) => acquire();
 
 /** The pending calls by client and path. A path without any has no entry. */
-const pendingCalls = new WeakMap<object, Map<string, Set<AttemptOptions>>>();
+const pendingCalls = new WeakMap<object, Map<string, Set<PendingCall>>>();
 
 /**
  * @param client any object; the limits with the same client and path share their count
@@ -37,7 +39,7 @@ export function pendingLimit(client: object, path: string, { maxPending = Infini
   checkInteger("maxPending", maxPending, { min: 1 }, { op: "lock", path });
   // A proxy of a client has the same `closed`.
   const key = (client as Partial<Client>).closed ?? client;
-  const byPath = pendingCalls.get(key) ?? new Map<string, Set<AttemptOptions>>();
+  const byPath = pendingCalls.get(key) ?? new Map<string, Set<PendingCall>>();
   pendingCalls.set(key, byPath);
   return async (call, acquire) => {
     if (!call.waits) return await acquire();

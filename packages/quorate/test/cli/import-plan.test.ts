@@ -7,7 +7,7 @@ import { type ImportStep, planImport } from "../../src/cli/import-plan.ts";
 test.for([
   { action: "created", maxBytes: 1_048_526 },
   { action: "updated", maxBytes: 1_048_553 },
-])("planImport() accepts exactly the data with which a znode can be $action", async ({ action, maxBytes }, { signal }) => {
+])("planImport() accepts exactly the data that lets a znode be $action", async ({ action, maxBytes }, { signal }) => {
   await using server = await EmbeddedServer.start();
   await using client = await connect(server.connectString, { logger: false });
   if (action === "updated") await client.create("/a");
