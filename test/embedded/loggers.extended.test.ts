@@ -1,6 +1,6 @@
 import { Console } from "node:console";
 import { Writable } from "node:stream";
-import { format } from "node:util";
+import { format, inspect } from "node:util";
 import { ConsoleLogger, Logger as NestLogger } from "@nestjs/common";
 import { type ConnectOptions, connect, type Logger } from "@quorate/core";
 import { EmbeddedServer } from "@quorate/testing";
@@ -92,6 +92,7 @@ const wrapped = new Error("not paid", { cause: declined });
 const shapes: [name: string, args: unknown[], parts: string[]][] = [
   ["string, error", ["job failed", declined], ["job failed", "card declined"]],
   ["string, error with a cause", ["job failed", wrapped], ["job failed", "not paid", "card declined"]],
+  ["string, error without a stack", ["job failed", Object.assign(new Error("A-7"), { stack: "" })], ["A-7"]],
   ["string, details", ["job failed", { order: "A-7" }], ["job failed", "A-7"]],
   ["string, string", ["job failed", "A-7"], ["job failed", "A-7"]],
   ["string, null", ["job failed", null], ["job failed"]],
@@ -123,6 +124,31 @@ describe.each<Adapter>([
     const unchanged = ["a Console", "console", "an unknown logger"].includes(name) ? format(args.at(-1)) : "";
     expect(output.replace(unchanged, "")).not.toContain(secret);
   });
+});
+
+it("the default logger keeps the classes of an object's fields", () => {
+  let output = "";
+  class Login {
+    readonly password = secret;
+    [inspect.custom](): string {
+      return "[hidden]";
+    }
+  }
+  rateLimitedLogger((text) => (output += text) !== "").error({ login: new Login(), ids: new Set([7]) } as never);
+  expect(output).toContain("{ login: [hidden], ids: Set(1) { 7 } }");
+});
+
+it("pino redacts the fields of error(object, string)", () => {
+  let line = "";
+  const logger = resolveLogger(pino({ redact: ["req.token"] }, { write: (text) => (line = text) }));
+  logger.error({ req: { token: secret } } as never, "failed" as never);
+  expect(JSON.parse(line)).toMatchObject({ msg: "failed", req: { token: "[Redacted]" } });
+});
+
+it("an unknown logger gets only the text of a message that has its own toString()", () => {
+  const error = vi.fn<Logger["error"]>();
+  resolveLogger({ ...silentLogger, error }).error([declined] as never, {});
+  expect(error.mock.calls).toEqual([["Error: card declined", {}]]);
 });
 
 type Forward = (log: (...args: unknown[]) => void, message: string, details?: object) => void;
