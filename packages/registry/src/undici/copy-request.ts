@@ -14,6 +14,12 @@ export function copyRequest(request: Dispatcher.DispatchOptions): Dispatcher.Dis
   return copy;
 }
 
+/** Whether a copy would lose the class, as of `AxiosHeaders`. An iterator needs a copy, because a read consumes it. */
+export const isOtherClass = (headers: object): boolean =>
+  Symbol.iterator in headers && !("next" in headers) && !keptClasses().some((kept) => headers instanceof kept);
+
+const keptClasses = () => [Array, Map, Set, Headers, globalThis.Headers];
+
 /** Keeps the form, because interceptors may rely on it, and leaves the validation to undici. */
 function copyFields(fields: unknown): unknown {
   if (typeof fields !== "object" || fields === null || Array.isArray(fields)) return copyArrays(fields);

@@ -160,3 +160,13 @@ test.for([
   const { body } = await request("http://echo.service/", { dispatcher, headers });
   expect(await body.text()).toBe("ann");
 });
+
+test("a header that keyOf adds does not change the caller's plain object", async () => {
+  await using dispatcher = createDispatcher(registry, {
+    keyOf: ({ headers }) => ((headers as Record<string, string>)["x-user"] = "ann"),
+  });
+  await registerEcho();
+  const headers = {};
+  const { body } = await request("http://echo.service/", { dispatcher, headers });
+  expect([await body.text(), headers]).toEqual(["ann", {}]);
+});
