@@ -8,6 +8,7 @@ import { Schedule } from "@quorate/schedule";
 import { Queue } from "@quorate/sync";
 import { EmbeddedServer, TestZooKeeper } from "@quorate/testing";
 import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import { z } from "zod";
 import { eventually } from "../support/eventually.ts";
 
 afterEach(() => void vi.restoreAllMocks());
@@ -130,6 +131,17 @@ describe("a client of zookeeper.connect()", () => {
       return wait(signal);
     });
     expect(print).not.toHaveBeenCalled();
+  });
+
+  test("prints a handler's write that fails validation, but not a stored value that a watcher rejects", async () => {
+    const { client, print } = await open();
+    const schema = z.number();
+    await using config = await ConfigWatcher.open(client, "/config", { schema, default: 1 });
+    await failOnce(client, () => config.set("text" as never));
+    await failOnce(client, () => new Queue(client, "/numbers", { schema }).put("text" as never));
+    await Promise.all([new Promise((resolve) => config.on("invalid", resolve)), client.create("/config", "{")]);
+    const expected = ["CONFIG_INVALID", "ITEM_INVALID"].map((code) => [expect.any(String), { error: { code } }]);
+    expect(print.mock.calls).toMatchObject(expected);
   });
 
   test("prints nothing with logger: false", async () => {

@@ -1,11 +1,15 @@
 import { type Logger, QuorateError } from "@quorate/core";
 import { processLogger } from "@quorate/core/internal";
 
-/** The errors of a wrong call. No outage causes them. */
-const misuseCodes = new Set(["INVALID_ARGUMENT", "NO_NODE", "NODE_EXISTS", "NOT_EMPTY", "BAD_VERSION"]);
+/** The codes of a wrong call. No outage causes them. */
+const misuse = /^(INVALID_ARGUMENT|ENCODING|TOO_LARGE|NO_NODE|NO_CHILDREN_.*|NODE_EXISTS|NOT_EMPTY|BAD_VERSION)$/;
+
+/** An invalid value counts only in a write, because a test may store one on purpose. */
+const isMisuse = ({ code, op = "" }: QuorateError): boolean =>
+  misuse.test(code) || (code.endsWith("_INVALID") && /^(put|set|update|edit)/.test(op));
 
 function print(message: string, { error }: { readonly error?: Error } = {}): void {
-  const isFault = error instanceof QuorateError ? !misuseCodes.has(error.code) : error?.name === "AbortError";
+  const isFault = error instanceof QuorateError ? !isMisuse(error) : error?.name === "AbortError";
   // Not through the console: some suites fail on any console output.
   if (error !== undefined && !isFault) processLogger().error(message, { error });
 }
