@@ -54,6 +54,15 @@ test("a reloaded Mutex waits for the old one on the same client, and reports the
   await client.whenConnected();
 });
 
+test("a reloaded Mutex shares the count of maxPending with the old one", async () => {
+  const first = new Mutex(client, "/lock", { maxPending: 1 }).run(() => "ran");
+  const second = new copy.Mutex(client, "/lock", { maxPending: 1 }).run(() => "ran");
+  expect(await Promise.allSettled([first, second])).toMatchObject([
+    { value: "ran" },
+    { reason: { code: "PENDING_LIMIT" } },
+  ]);
+});
+
 test("reloaded recipes work with the old client, also under fake timers", async () => {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());

@@ -1,5 +1,5 @@
 import { type Client, QuorateError } from "@quorate/core";
-import { checkInteger, nextTimer, onceAborted, type TimeoutExtension } from "@quorate/core/internal";
+import { checkInteger, nextTimer, onceAborted, sharedState, type TimeoutExtension } from "@quorate/core/internal";
 
 export interface PendingOptions {
   /**
@@ -27,7 +27,7 @@ export type PendingLimit = <T>(call: PendingCall, acquire: () => Promise<T>) => 
 export const unlimited: PendingLimit = (_, acquire) => acquire();
 
 /** The pending calls by client and path. A path without any has no entry. */
-const pendingCalls = new WeakMap<object, Map<string, Set<PendingCall>>>();
+const pendingCalls = sharedState("pending-calls", () => new WeakMap<object, Map<string, Set<PendingCall>>>());
 
 /**
  * @param client any object; the limits with the same client and path share their count
@@ -45,6 +45,8 @@ export function pendingLimit(client: object, path: string, { maxPending = Infini
     if (!call.waits) return await acquire();
     const pending = byPath.get(path) ?? new Set();
     if (pending.size >= maxPending) {
+      // A short timeout would otherwise win, and read the holder for its message.
+      if (call.extension !== undefined) call.extension.isEnabled = true;
       await nextTimer();
       const message = `acquire ${path}: this client has too many pending calls (maxPending is ${maxPending})`;
       throw new PendingLimitError(message, { op: "acquire", path, retryable: true });

@@ -1,4 +1,5 @@
 import type { Client } from "@quorate/core";
+import { sharedState } from "@quorate/core/internal";
 import { describe, expect, it, vi } from "vitest";
 import { rejection, trackSettled } from "../../../test/support/fake/turns.ts";
 import { type Lock, Mutex, PendingLimitError, Semaphore } from "../src/index.ts";
@@ -46,6 +47,24 @@ describe.each(Object.entries(kinds))("maxPending of %s", (_, create) => {
     await outcomeOf(a, Promise.all([holder.release(), admitted.promise]));
     expect(order).toEqual([0, 1, 2]);
     await outcomeOf(a, lock().acquire());
+  });
+
+  it("rejects an excess call without a request although its timeout passes first", async () => {
+    await outcomeOf(a, lock().acquire());
+    await blocked(a, lock().acquire());
+    const sent = a.session.log.length;
+    const excess = rejection(lock().acquire({ timeoutMs: 1 }));
+    vi.advanceTimersByTime(1);
+    expect(await outcomeOf(a, excess)).toBeInstanceOf(PendingLimitError);
+    expect(a.session.log).toHaveLength(sent);
+  });
+
+  it("keeps no entry for a key whose calls have ended", async () => {
+    const calls = ["/x", "/y", "/y"].map((path) => create(a.client, path, 2).run(() => {}));
+    const paths = sharedState("pending-calls", () => new WeakMap<object, Map<string, unknown>>()).get(a.client.closed);
+    expect(paths?.size).toBe(2);
+    await outcomeOf(a, Promise.all(calls));
+    expect(paths?.size).toBe(0);
   });
 
   it("counts each client and each path separately", async () => {
