@@ -94,6 +94,7 @@ const shapes: [name: string, args: unknown[], parts: string[]][] = [
   ["string, error with a cause", ["job failed", wrapped], ["job failed", "not paid", "card declined"]],
   ["string, error without a stack", ["job failed", Object.assign(new Error("A-7"), { stack: "" })], ["A-7"]],
   ["string, details", ["job failed", { order: "A-7" }], ["job failed", "A-7"]],
+  ["string, details with a message", ["job failed", { message: "A-7", code: 402 }], ["job failed", "A-7", "402"]],
   ["string, string", ["job failed", "A-7"], ["job failed", "A-7"]],
   ["string, null", ["job failed", null], ["job failed"]],
   ["error", [declined], ["card declined"]],
@@ -102,6 +103,8 @@ const shapes: [name: string, args: unknown[], parts: string[]][] = [
   ["object", [{ order: "A-7" }], ["A-7"]],
   ["object, details", [{ order: "A-7" }, { shop: "north" }], ["A-7", "north"]],
   ["object with an error, string", [{ err: declined }, "job failed"], ["card declined", "job failed"]],
+  ["object with an array of errors, string", [{ errors: [declined] }, "job failed"], ["card declined", "job failed"]],
+  ["object with a nested error, string", [{ job: { err: declined } }, "job failed"], ["card declined", "job failed"]],
   ["undefined, details", [undefined, { order: "A-7" }], ["A-7"]],
 ];
 
