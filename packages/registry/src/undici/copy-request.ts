@@ -1,3 +1,4 @@
+import { isPlainObject } from "@quorate/core/internal";
 import { type Dispatcher, Headers } from "undici";
 
 /**
@@ -16,9 +17,8 @@ export function copyRequest(request: Dispatcher.DispatchOptions): Dispatcher.Dis
 
 /** Whether a copy would lose the class, as of `AxiosHeaders`. An iterator needs a copy, because a read consumes it. */
 export const isOtherClass = (headers: object): boolean =>
-  Symbol.iterator in headers && !("next" in headers) && !keptClasses().some((kept) => headers instanceof kept);
-
-const keptClasses = () => [Array, Map, Set, Headers, globalThis.Headers];
+  (Symbol.iterator in headers ? !("next" in headers) : !isPlainObject(headers)) &&
+  ![Array, Map, Set, Headers, globalThis.Headers].some((kept) => headers.constructor === kept);
 
 /** Keeps the form, because interceptors may rely on it, and leaves the validation to undici. */
 function copyFields(fields: unknown): unknown {

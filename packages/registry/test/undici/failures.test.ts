@@ -161,6 +161,21 @@ test.for([
   expect(await body.text()).toBe("ann");
 });
 
+test.for([
+  ["a subclass of Headers", new (class extends Headers {})()],
+  ["a subclass of Map", new (class extends Map<string, string> {})()],
+  ["a class without an iterator", new (class Fields {})()],
+] as const)("keyOf gets the caller's class for %s", async ([, headers]) => {
+  const classes: unknown[] = [];
+  await using dispatcher = createDispatcher(registry, {
+    keyOf: (options) => void classes.push(options.headers?.constructor),
+  });
+  await registerEcho();
+  const { body } = await request("http://echo.service/", { dispatcher, headers: headers as Headers });
+  await body.dump();
+  expect(classes).toEqual([headers.constructor]);
+});
+
 test("a header that keyOf adds does not change the caller's plain object", async () => {
   await using dispatcher = createDispatcher(registry, {
     keyOf: ({ headers }) => ((headers as Record<string, string>)["x-user"] = "ann"),
