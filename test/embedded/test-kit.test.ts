@@ -4,6 +4,7 @@ import { ConfigWatcher } from "@quorate/config";
 import { type Client, type ConnectOptions, connect } from "@quorate/core";
 import { processLogger } from "@quorate/core/internal";
 import { Mutex } from "@quorate/lock";
+import { ServiceRegistry } from "@quorate/registry";
 import { Schedule } from "@quorate/schedule";
 import { Queue } from "@quorate/sync";
 import { EmbeddedServer, TestZooKeeper } from "@quorate/testing";
@@ -119,6 +120,14 @@ describe("a client of zookeeper.connect()", () => {
     const { client, print } = await open();
     await failOnce(client, () => client.set(path, ""));
     expect(print.mock.calls).toMatchObject([[expect.any(String), { error: { code } }]]);
+  });
+
+  test("prints NO_INSTANCE if a handler calls a service that the test has not registered", async () => {
+    const { client, print } = await open();
+    await using registry = new ServiceRegistry(client);
+    const service = await registry.discover("missing");
+    await failOnce(client, () => service.run(() => {}));
+    expect(print.mock.calls).toMatchObject([[expect.any(String), { error: { code: "NO_INSTANCE" } }]]);
   });
 
   test.for<[string, (signal: AbortSignal) => Promise<unknown>]>([

@@ -1,8 +1,8 @@
 import { type Logger, QuorateError } from "@quorate/core";
 import { processLogger } from "@quorate/core/internal";
 
-/** The codes of a wrong call. No outage causes them. */
-const misuse = /^(INVALID_ARGUMENT|ENCODING|TOO_LARGE|NO_NODE|NO_CHILDREN_.*|NODE_EXISTS|NOT_EMPTY|BAD_VERSION)$/;
+/** The codes of a wrong call, or of a test's incomplete set-up. */
+const misuse = /^(INVALID_ARGUMENT|ENCODING|TOO_LARGE|NO_(NODE|CHILD.*|INSTANCE)|NODE_EXISTS|NOT_EMPTY|BAD_VERSION)$/;
 
 /** An invalid value counts only in a write, because a test may store one on purpose. */
 const isMisuse = ({ code, op = "" }: QuorateError): boolean =>
