@@ -77,6 +77,14 @@ describe("a mutex does not warn of", () => {
     expect(children.mock.calls.filter(([path]) => path === "/l/leases")).toHaveLength(reads);
     expect(warnings).toEqual([]);
   });
+
+  test("an unreadable directory with a semaphore's name, which it tries to list only once", async () => {
+    await other.create("/l/locks", null, { parents: true });
+    await other.create("/l/leases", null, { acl: [{ perms: 16, id: { scheme: "world", id: "anyone" } }] });
+    const children = vi.spyOn(client.session, "children");
+    for (let call = 0; call < 3; call++) await new Mutex(client, "/l").run(() => {});
+    expect([warnings, children.mock.calls.filter(([path]) => path === "/l/leases").length]).toEqual([[], 1]);
+  });
 });
 
 test("semaphores by key warn once if their shared limit has neither a znode nor initial", async () => {

@@ -1,7 +1,7 @@
 /** Recipes of different kinds ignore each other's contenders, so a deploy that replaces one has two holders. @module */
 import type { Logger } from "../../diagnostics/logger.ts";
 import { warnOnce } from "../../diagnostics/warning-limiter.ts";
-import { noop } from "../../runtime/noop.ts";
+import { NoAuthError } from "../../errors/server-errors.ts";
 import { coreOf, type Session } from "../../session/session.ts";
 import { joinPath } from "../../znode/path.ts";
 import { sortContenders } from "./contender-names.ts";
@@ -29,6 +29,7 @@ export function warnOfOtherKinds(logger: Logger, path: string, own: string, name
 
 /** A contender's name starts with a UUID, unlike the directory of a nested lock. */
 const hasUuid = (name: string): boolean => /^(?:_c_|[\da-f]{32}__)/.test(name);
+const isPermit = (name: string): boolean => hasUuid(name) && name.includes("-lease-");
 
 /** Contenders that share a listing search it once. */
 const searched = new WeakSet<Listing>();
@@ -48,8 +49,8 @@ export function warnOfOtherRecipe(listing: Listing, queue: WaitQueue, session: S
 
   // Only a permit proves a semaphore: its two directories outlive it, and an application may use the same names.
   if (!names.includes("leases") || !names.includes("locks") || withOwnLeases.has(session)) return;
-  session.children(joinPath(queue.directory, "leases")).then((children) => {
-    if (children.every((name) => hasUuid(name) && name.includes("-lease-"))) warnOf(children);
-    else withOwnLeases.add(session);
-  }, noop);
+  session.children(joinPath(queue.directory, "leases")).then(
+    (children) => (children.every(isPermit) ? warnOf(children) : withOwnLeases.add(session)),
+    (error) => error instanceof NoAuthError && withOwnLeases.add(session),
+  );
 }
