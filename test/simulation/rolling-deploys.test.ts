@@ -294,7 +294,7 @@ const rows: Record<string, Record<string, Ways>> = {
       encoding("b", ["b"]),
     ),
   },
-  "a schedule's `cron` or `timeZone`": {
+  "a schedule's `cron`, `every` or `timeZone`": {
     "a cron expression": {
       safe: { versions: [everyMinuteAt(10), everyMinuteAt(20)], aloneMs: 115_000 },
       unsafe: {

@@ -17,6 +17,17 @@ it("each process warns once while an old and a new spec take turns", () =>
     );
   }));
 
+it("a longer period delays the runs of a shorter one, and the warning says that runs can be skipped", () =>
+  simulate({ seed: 1 }, async (world) => {
+    const cluster = new Cluster(world);
+    cluster.start("old", { every: "1m" });
+    await world.run("2m");
+    cluster.start("new", { every: "10m" });
+    await world.run("30m");
+    expect(cluster.times.length).toBeLessThan(15);
+    expect(cluster.scheduleWarnings).toContainEqual(expect.stringContaining("doubled or skipped"));
+  }));
+
 it("no process warns of a deploy that ends before the next run", () =>
   simulate({ seed: 1 }, async (world) => {
     const cluster = new Cluster(world);
