@@ -1,8 +1,8 @@
 import type { Command } from "commander";
 import type { Output } from "./output.ts";
 
-/** After these words, npm needs a `--` to pass on options. */
-const npmScript = /(?:^|[ /\\])npm(?:\.cmd)? (?:(?:run|run-script|exec) \S|(?:t|test|start|stop|restart)(?: |$))/;
+/** npm needs a `--` to pass on options. In `npm run -- --silent x`, an option before the script's name is npm's. */
+const npmScript = /(?:^|[ /\\])npm(?:\.cmd)? (?:(?:run|run-script|exec|x) (?:-- )?[^-]|(?:t|test|start|stop|restart) )/;
 
 const report = (effect: string): string => `in the command to run, ${effect}; put that whole command after --`;
 
@@ -15,18 +15,20 @@ export function checkChildWords(command: Command, out: Output): void {
   const taken = takenFlags(command);
   const last = taken.at(-1);
   if (last === undefined) return;
-  const isNpm = last.flag === "--" && !child.includes("--") && npmScript.test(child.slice(0, last.at).join(" "));
+  const words = [...child.slice(0, last.at), "--", child[last.at] ?? ""].map((word) => word.replaceAll(" ", "_"));
+  const isNpm = last.flag === "--" && !child.includes("--") && npmScript.test(words.join(" "));
   if (isNpm) child.splice(last.at, 0, "--");
   const effects = taken.map(({ flag }) => `${flag} applies to ${isNpm && flag === "--" ? "npm" : "quorate"}`);
   const text = report(effects.join(", and "));
   // Long options at the end, such as --try, are usually meant for Quorate.
   if (taken.some(({ flag, at }) => flag.length === 2 || at < child.length)) out.warn(text);
-  else if (!out.isJson) out.note(text);
+  else if (!out.isJson || process.stderr.isTTY) out.note(text);
 }
 
 /** For `lock /l df -h`, the parser prints the help, and calls no action. */
 export function checkChildHelp(command: Command, out: Output): void {
-  if (takenFlags(command).some(({ flag }) => flag === "-h")) out.warn(report("-h applies to quorate, so nothing runs"));
+  const help = takenFlags(command).find(({ flag }) => flag === "-h" || flag === "--help");
+  if (help !== undefined) out.warn(report(`${help.flag} applies to quorate, so nothing runs`));
 }
 
 /** The options and the `--` that the parser has taken from the child, without values. `at` counts its words before each. */

@@ -4,7 +4,7 @@ import type { EmbeddedServer } from "@quorate/testing";
 import { beforeEach, expect, test } from "vitest";
 import { skipWithout } from "../../../../test/support/process/platform.ts";
 import { zookeeperForFile } from "../../../../test/support/zookeeper.ts";
-import { Call, call } from "../support/call.ts";
+import { Call, call, useTerminal } from "../support/call.ts";
 
 let server: EmbeddedServer;
 let directory: string;
@@ -29,6 +29,10 @@ test.each([
   ["./job -- --full", "--full", "-- applies to quorate"],
   ["./npm run migrate -- --dry-run", "run migrate -- --dry-run", "-- applies to npm"],
   ["env ./npm test unit -- --bail", "test unit -- --bail", "-- applies to npm"],
+  ["./npm exec -- migrator --dry-run", "exec -- migrator --dry-run", "-- applies to npm"],
+  ["./npm x migrator -- --dry-run", "x migrator -- --dry-run", "-- applies to npm"],
+  ["./npm run -- --silent migrate", "run --silent migrate", "-- applies to quorate"],
+  ["./npm run -- migrate -- --dry-run", "run migrate -- --dry-run", "-- applies to quorate"],
   ["./npm run migrate -- -- --dry-run", "run migrate -- --dry-run", "-- applies to quorate"],
   ["./npm install -- --omit=dev", "install --omit=dev", "-- applies to quorate"],
   ["-- ./job -n 10 -- x", "-n 10 -- x", undefined],
@@ -40,9 +44,16 @@ test.each([
   expect(await readFile(join(directory, "args"), "utf8")).toBe(args);
 });
 
-test("a long option at the end gets a note, except with --json", async () => {
+test("lock adds no -- for an argument that only mentions npm", async () => {
+  await call([...wordsOf("lock /l ./job"), "npm test failed", "--", "--urgent"], server);
+  expect(await readFile(join(directory, "args"), "utf8")).toBe("npm test failed --urgent");
+});
+
+test("a long option at the end gets a note, with --json only on a terminal", async () => {
   expect((await call(wordsOf("lock /l ./job --try"), server)).stderr).toMatch(/^in the command to run, --try applies/);
   expect((await call(wordsOf("lock /l ./job --json"), server)).stderr).not.toContain("command to run");
+  useTerminal();
+  expect((await call(wordsOf("lock /l ./job --json"), server)).stderr).toContain("--json applies to quorate");
 });
 
 test.each(["lead /e", "register orders", "schedule /s --every 1d", "queue work /q", "dev --port 0"])(
@@ -58,10 +69,10 @@ test.each(["lead /e", "register orders", "schedule /s --every 1d", "queue work /
   },
 );
 
-test("-h in the command to run prints the help with a warning", async () => {
-  const { status, stdout, stderr } = await call(wordsOf("lock -q /l ./job -psecret -h db"), server);
+test.each(["-h", "--help"])("%s in the command to run prints the help with a warning", async (flag) => {
+  const { status, stdout, stderr } = await call(wordsOf(`lock -q /l ./job -psecret ${flag} db`), server);
   expect([status, stdout]).toEqual([0, expect.stringContaining("Usage:")]);
-  expect(stderr).toBe(`warning: ${report("-h applies to quorate, so nothing runs")}`);
+  expect(stderr).toBe(`warning: ${report(`${flag} applies to quorate, so nothing runs`)}`);
   for (const line of ["lock /l -h", "help lock", "get /l -h"])
     expect((await call(wordsOf(line), server)).stderr).toBe("");
 });

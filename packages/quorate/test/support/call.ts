@@ -1,5 +1,5 @@
 import type { EmbeddedServer } from "@quorate/testing";
-import { type MockInstance, vi } from "vitest";
+import { type MockInstance, onTestFinished, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { commandGroups } from "../../src/cli/command-table.ts";
 import { run } from "../../src/cli/program.ts";
@@ -60,4 +60,11 @@ function captured(stream: NodeJS.WriteStream, take: (text: string) => void): Moc
     written?.();
     return true;
   });
+}
+
+/** Makes stderr look like a terminal until the test ends. */
+export function useTerminal(): void {
+  const { isTTY } = process.stderr;
+  process.stderr.isTTY = true;
+  onTestFinished(() => void Object.assign(process.stderr, { isTTY }));
 }
