@@ -20,7 +20,7 @@ export function alive(): Command {
       arguments: [["<path>", "a group's directory, or the znode of one process"]],
       summary: "List the live members of a group",
       details:
-        "Lists the ephemeral children of the path, or the path itself if it is ephemeral. Exits with status 1 if there are none. Members with a TTL are not listed, because they look like persistent znodes.",
+        "Lists the ephemeral children of the path, or the path itself if it is ephemeral. Exits with status 1 if there are none. Without --watch, members with a TTL are not listed, because they look like persistent znodes.",
       examples: [
         ["alive /groups/workers", "list the members, oldest first"],
         ["alive /groups/workers --watch --grace 5s", "watch members join and leave; dead after 5 s"],

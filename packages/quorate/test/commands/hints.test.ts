@@ -1,11 +1,13 @@
 /** What the command says if its result is probably not what the operator meant. */
+import { open } from "node:fs/promises";
 import { Readable } from "node:stream";
 import type { Client } from "@quorate/core";
 import type { EmbeddedServer } from "@quorate/testing";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, test, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
+import { skipWithout } from "../../../../test/support/process/platform.ts";
 import { zookeeperForFile } from "../../../../test/support/zookeeper.ts";
-import { Call, call } from "../support/call.ts";
+import { Call, call, useTerminal } from "../support/call.ts";
 
 let server: EmbeddedServer;
 let client: Client;
@@ -15,12 +17,6 @@ zookeeperForFile(async (zookeeper) => {
   client = await zookeeper.open();
   await client.create("/flag", "on");
 });
-
-function useTerminal(): void {
-  const { isTTY } = process.stderr;
-  process.stderr.isTTY = true;
-  onTestFinished(() => void Object.assign(process.stderr, { isTTY }));
-}
 
 async function stderrOf(line: string, chroot = ""): Promise<string> {
   return (await call(line.split(" "), { connectString: server.connectString + chroot })).stderr;
@@ -37,6 +33,12 @@ test.each([
   using _stdin = vi.spyOn(process, "stdin", "get").mockReturnValue(Readable.from([Buffer.from(input)]) as never);
   const { status, stderr } = await call(["set", "--quiet", "/flag", ...args], server);
   expect([status, stderr]).toEqual([0, warns ? expect.stringContaining("stdin was empty") : ""]);
+});
+
+test("set warns of an empty process substitution, as in --file <(jq ...)", async () => {
+  skipWithout("POSIX commands");
+  await using empty = await open("/dev/null");
+  expect(await stderrOf(`set --quiet /flag --file /dev/fd/${empty.fd}`)).toContain(`/dev/fd/${empty.fd} was empty`);
 });
 
 test("a missing chroot is reported once, and only on a terminal", async () => {
