@@ -161,10 +161,14 @@ test.for([
   expect(await body.text()).toBe("ann");
 });
 
+class PlainFields {
+  readonly user = "ann";
+}
+
 test.for([
   ["a subclass of Headers", new (class extends Headers {})()],
   ["a subclass of Map", new (class extends Map<string, string> {})()],
-  ["a class without an iterator", new (class Fields {})()],
+  ["a class without an iterator", new PlainFields()],
 ] as const)("keyOf gets the caller's class for %s", async ([, headers]) => {
   const classes: unknown[] = [];
   await using dispatcher = createDispatcher(registry, {
