@@ -118,9 +118,11 @@ test("the start warns of providers that inherit one election or schedule, with t
   class Sales extends Base {}
   class Stock extends Base {}
   await start({ providers: [Sales, Stock] });
+  await eventually(() => logged.length > 2);
   expect(logged).toEqual([
     expect.stringContaining('Sales.lead and Stock.lead share @RunAsLeader("/leader")'),
     expect.stringContaining('Sales.run and Stock.run share @RunOnSchedule("/schedule")'),
+    expect.stringContaining("schedule /schedule: two calls of run() share it, so each misses runs"),
   ]);
 });
 
