@@ -40,6 +40,8 @@ const loggers: Readonly<Record<string, (stream: Writable) => ConnectOptions["log
   "a child of winston": (stream) => winstonOn(stream).child({ service: "a" }),
   "Nest's Logger": (stream) => {
     onStdio(stream);
+    // Test files share a process, in which a Nest application with `logger: false` has muted every Logger.
+    NestLogger.overrideLogger(new ConsoleLogger());
     return new NestLogger("App");
   },
   "Nest's ConsoleLogger": (stream) => {
