@@ -4,7 +4,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
 import { ConfigWatcher } from "@quorate/config";
-import { connect, znodePath } from "@quorate/core";
+import { connect, TimeoutError, znodePath } from "@quorate/core";
 import { LeaderLatch } from "@quorate/leader";
 import { Mutex } from "@quorate/lock";
 import { ServiceRegistry } from "@quorate/registry";
@@ -31,7 +31,8 @@ async function ship(order: string): Promise<number> {
     return 200;
   } catch (error) {
     console.error(`cannot ship order ${order}: ${String(error)}`);
-    return 503;
+    // The lock is busy, unless the timeout has a cause. A 503 would make callers eject this healthy instance.
+    return error instanceof TimeoutError && !error.cause ? 429 : 503;
   }
 }
 
