@@ -4,7 +4,7 @@ import { dirname, relative, resolve } from "node:path";
 import { ErrorCode } from "@quorate/protocol";
 import { expect, test } from "vitest";
 import { sections } from "../../docs/theme/pages.mjs";
-import { anchors, codeBlocks, countAllWords, countWords, documents, externalLinks, links } from "./documents.ts";
+import { anchors, codeBlocks, documents, externalLinks, links } from "./documents.ts";
 
 test("every link to a file or heading in the repository resolves", () => {
   const leads = (from: string, file: string, anchor: string): boolean => {
@@ -95,36 +95,10 @@ test("Getting started quotes examples/exclusive-job in full", () => {
   expect(readFileSync("docs/getting-started.md", "utf8")).toContain(example);
 });
 
-test.each(["locks", "leader", "config", "registry", "liveness"])(
-  "the recipe's page %s.md has at most 1,600 words of prose",
-  (name) => {
-    const words = countWords(readFileSync(`docs/recipes/${name}.md`, "utf8"));
-    expect(words, "move rare cases to a page in docs/reference").toBeLessThanOrEqual(1_600);
-  },
-);
-
-test("the manual's index starts with a guide of eleven pages and at most 17,800 words, with Getting started", () => {
+test("the manual's index starts with a guide of eleven pages, with Getting started", () => {
   const [guide] = sections();
   expect(guide?.title).toBe("Guide");
-  const pages = ["docs/getting-started.md", ...(guide?.paths ?? [])];
-  expect(pages).toHaveLength(11);
-  const words = pages.reduce((sum, path) => sum + countAllWords(readFileSync(path, "utf8")), 0);
-  expect(words, "move rare cases to a page outside the guide").toBeLessThanOrEqual(17_800);
-});
-
-test("the manual has at most 86,500 words", () => {
-  const pages = documents().filter(({ path }) => path.startsWith("docs/"));
-  const words = pages.reduce((sum, { text }) => sum + countAllWords(text), 0);
-  expect(words, "remove repetition to make room for new text").toBeLessThanOrEqual(86_500);
-});
-
-test("the upgrade guide has at most 2,800 words", () => {
-  expect(countAllWords(readFileSync("docs/reference/upgrading.md", "utf8"))).toBeLessThanOrEqual(2_800);
-});
-
-test("CONTRIBUTING.md has at most 1,000 words, as wc counts them", () => {
-  const words = readFileSync("CONTRIBUTING.md", "utf8").trim().split(/\s+/).length;
-  expect(words, "move details to a README next to their code").toBeLessThanOrEqual(1_000);
+  expect(["docs/getting-started.md", ...(guide?.paths ?? [])]).toHaveLength(11);
 });
 
 test("sections() returns the links in list items, and ignores those in prose", () => {

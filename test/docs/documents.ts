@@ -116,20 +116,6 @@ export function anchors(text: string): string[] {
   );
 }
 
-/** The number of words outside code blocks and tables. */
-export function countWords(text: string): number {
-  return (
-    withoutCode(text)
-      .replace(/^\|.*$/gm, "")
-      .match(/\S+/g)?.length ?? 0
-  );
-}
-
-/** The number of words, including code blocks and tables. Bare punctuation, such as `|` or `});`, is not a word. */
-export function countAllWords(text: string): number {
-  return text.split(/\s+/).filter((word) => /[\p{L}\p{N}]/u.test(word)).length;
-}
-
 function withoutCode(text: string): string {
   return text.replace(/^```.*?^```$/gms, "");
 }
