@@ -14,7 +14,7 @@ function pausesOf(fails: (index: number, second: number) => boolean) {
   const stats = new InstanceStats(resolvedPolicy({}), () => from.push(Math.round(now / 1_000)));
   for (; now < 100_000; now += 20) {
     for (const [index, path] of paths.entries()) {
-      if (stats.ejected(paths, now).has(path)) continue;
+      if (stats.states(paths, now).of(path) === "ejected") continue;
       const isEjected = stats.reported(path, fails(index, now / 1_000) ? "failure" : "success", paths, now);
       if (isEjected && until.length < from.length) until.push(Math.round(now / 1_000));
     }

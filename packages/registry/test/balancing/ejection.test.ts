@@ -10,7 +10,7 @@ function fail(records: InstanceStats, path: string, times: number, now: number, 
 }
 
 function out(records: InstanceStats, now: number, among = paths): string[] {
-  return [...records.ejected(among, now)].sort();
+  return [...records.states(among, now).ejected].sort();
 }
 
 describe("InstanceStats", () => {
@@ -36,6 +36,31 @@ describe("InstanceStats", () => {
     expect(out(records, 550)).toEqual([]);
     fail(records, "/a", 1, 550);
     expect([out(records, 649), out(records, 650)]).toEqual([["/a"], []]);
+  });
+
+  it("puts an instance on trial after its ejection, until a call succeeds or ejectionMs has passed", () => {
+    const records = new InstanceStats(policy);
+    for (const path of ["/a", "/b"]) fail(records, path, 3, 0);
+    const statesAt = (now: number) => ["/a", "/b"].map((path) => records.states(paths, now).of(path));
+    expect(statesAt(99)).toEqual(["ejected", "ejected"]);
+    expect(statesAt(100)).toEqual(["on trial", "on trial"]);
+    records.reported("/a", "success", paths, 150);
+    records.reported("/b", "cancelled", paths, 150);
+    expect(statesAt(199)).toEqual(["healthy", "on trial"]);
+    expect(statesAt(200)).toEqual(["healthy", "healthy"]);
+  });
+
+  it("treats the oldest trial as over while ejections and trials exceed maxFraction", () => {
+    const records = new InstanceStats(policy);
+    fail(records, "/a", 3, 0);
+    fail(records, "/b", 3, 10);
+    fail(records, "/c", 3, 110);
+    expect(paths.map((path) => records.states(paths, 110).of(path))).toEqual([
+      "healthy",
+      "on trial",
+      "ejected",
+      "healthy",
+    ]);
   });
 
   it("ignores calls that were in flight when the instance was ejected", () => {
@@ -94,7 +119,7 @@ describe("InstanceStats", () => {
         for (const { path, outcome, afterMs, count } of steps) {
           now += afterMs;
           records.reported(path, outcome as "failure", paths.slice(0, count), now);
-          expect(records.ejected(paths.slice(0, count), now).size).toBeLessThanOrEqual(count / 2);
+          expect(records.states(paths.slice(0, count), now).unhealthy.size).toBeLessThanOrEqual(count / 2);
         }
       }),
     );

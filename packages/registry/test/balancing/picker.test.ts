@@ -1,5 +1,5 @@
 import type { Logger } from "@quorate/core";
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { testLogger } from "../../../../test/support/logger.ts";
 import { InstanceStats, resolvedPolicy } from "../../src/balancing/ejection.ts";
 import { type InstanceFilter } from "../../src/balancing/filter.ts";
@@ -77,6 +77,32 @@ describe("pick() with many instances", () => {
       for (const readsPerPick of perPick) expect(readsPerPick).toBeLessThan(300);
     });
   });
+
+  it.each(["roundRobin", "random", "weighted"])(
+    "%s reads a bounded number of instances while some are on trial",
+    (name) => {
+      const { all, reads } = counted(1_000);
+      const paths = all.map(({ path }) => path);
+      const onTrial = paths.slice(0, 400);
+      const records = new InstanceStats(resolvedPolicy({ failures: 1, ejectionMs: 300_000 }));
+      for (const path of onTrial) records.reported(path, "failure", paths, 0);
+      const clock = vi.spyOn(performance, "now").mockReturnValue(300_000);
+      onTestFinished(() => clock.mockRestore());
+      for (const path of onTrial) records.picked(path);
+      const picker = new Picker<Payload>({ strategy: strategies[name]!(), records, random: seeded(1), logger });
+      const enabled = { instances: all, paths };
+      const pickAndReport = (): string => {
+        const path = picker.pick(enabled, {})?.path ?? expect.fail("no instance");
+        records.reported(path, "success", paths, performance.now());
+        return path;
+      };
+      for (let i = 0; i < 700; i++) pickAndReport();
+      reads();
+      const picked = Array.from({ length: 200 }, pickAndReport);
+      expect(picked.filter((path) => onTrial.includes(path))).toEqual([]);
+      expect(reads() / 200).toBeLessThan(300);
+    },
+  );
 
   it("roundRobin() picks each instance once per round, even with filtered picks in between", () => {
     const { all } = counted(200);
