@@ -31,8 +31,9 @@ async function ship(order: string): Promise<number> {
     return 200;
   } catch (error) {
     console.error(`cannot ship order ${order}: ${String(error)}`);
-    // The lock is busy, unless the timeout has a cause. A 503 would make callers eject this healthy instance.
-    return error instanceof TimeoutError && !error.cause ? 429 : 503;
+    // For a lock that is only busy, a 503 would make callers eject this healthy instance.
+    const hasWaitedTooLong = error instanceof TimeoutError && error.op === "acquire";
+    return hasWaitedTooLong && client.state === "connected" ? 429 : 503;
   }
 }
 

@@ -23,13 +23,24 @@ const example = {
     .replace("timeoutMs: 10_000", "timeoutMs: 1_000")
     .replace("closeWithGrace({", 'console.log("port:", String(port));\n$&'),
 };
-const compiled = new CompiledBlocks([sample, example]);
+/** The same program with a callback that outlasts its `runTimeoutMs`. */
+const withHungCallback = (block: typeof example): typeof example => ({
+  ...block,
+  name: `${block.name} with a hung callback`,
+  code: block.code
+    .replace('() => "reserved"', "() => new Promise<string>(() => {})")
+    .replace("pause(20,", "pause(600_000,")
+    .replace("timeoutMs: 1_000", "timeoutMs: 60_000, runTimeoutMs: 50"),
+});
+const hungSample = withHungCallback(sample);
+const hungExample = withHungCallback(example);
+const compiled = new CompiledBlocks([sample, example, hungSample, hungExample]);
 
 afterAll(() => compiled[Symbol.dispose]());
 
 const services = [
-  { block: sample, lock: "/locks/stock", failureStatus: 500 },
-  { block: example, lock: "/locks/order-1", failureStatus: 503 },
+  { block: sample, hung: hungSample, lock: "/locks/stock", failureStatus: 500 },
+  { block: example, hung: hungExample, lock: "/locks/order-1", failureStatus: 503 },
 ];
 const anyPort = { env: () => ({ PORT: "0" }) };
 
@@ -42,7 +53,7 @@ async function order(origin: string, dispatcher = getGlobalDispatcher()): Promis
   return statusCode;
 }
 
-describe.for(services)("$block.name", ({ block, lock, failureStatus }) => {
+describe.for(services)("$block.name", ({ block, hung, lock, failureStatus }) => {
   test("keeps its share of a dispatcher's calls after a burst for a busy lock", async () => {
     await using stage = await Stage.open();
     await using running = await startBlock(compiled.fileOf(block), anyPort, stage);
@@ -63,11 +74,19 @@ describe.for(services)("$block.name", ({ block, lock, failureStatus }) => {
     expect(new Set(burst)).toEqual(new Set([429, 202]));
   });
 
-  test(`responds with ${failureStatus} if the lock times out without a connection`, async () => {
+  test(`responds with ${failureStatus} to a single call and to a burst while it has no connection`, async () => {
     await using stage = await Stage.open();
     await using running = await startBlock(compiled.fileOf(block), anyPort, stage);
     const origin = `http://127.0.0.1:${await portOf(running)}`;
     await stage.server.close();
     expect(await order(origin)).toBe(failureStatus);
+    const burst = await Promise.all(Array.from({ length: 10 }, () => order(origin)));
+    expect(new Set(burst)).toEqual(new Set([failureStatus]));
+  });
+
+  test(`responds with ${failureStatus} if the callback exceeds runTimeoutMs`, async () => {
+    await using stage = await Stage.open();
+    await using running = await startBlock(compiled.fileOf(hung), anyPort, stage);
+    expect(await order(`http://127.0.0.1:${await portOf(running)}`)).toBe(failureStatus);
   });
 });
