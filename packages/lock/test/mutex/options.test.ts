@@ -34,6 +34,14 @@ it.each(["extraLockPatterns", "admit"])("acquire() waits for a contender that ma
   expect(await stateOf(new Mutex(a.client, "/l", { [option]: ["__lock__"] }).acquire())).toBe("pending");
 });
 
+it.each([
+  ["-", "pending"],
+  ["x-", "done"],
+])("acquire() after x-<session>-<sequence>, with the pattern %j, is %s", async (pattern, state) => {
+  tree.create("/l/x-72057594037927943-", CreateMode.ephemeralSequential, 7n);
+  expect(await stateOf(new Mutex(a.client, "/l", { extraLockPatterns: [pattern] }).acquire())).toBe(state);
+});
+
 it("holder(), queue() and the timeout of acquire() report the ids of the contenders", async () => {
   for (const id of ["first", "second"]) await stateOf(new Mutex(a.client, "/l", { id }).acquire());
   expect(await served(mutexOf(b).holder())).toMatchObject({ id: "first" });
