@@ -5,23 +5,77 @@ import { eventually } from "../support/eventually.ts";
 import { RunningProcess } from "../support/process/running-process.ts";
 import { Consumer } from "./consumer.ts";
 
-describe.for(["10.4.22", "11.2.8", "12.6.3"])("NestJS %s", (version) => {
+/** The versions of the HTTP adapters, which Nest does not publish with every release. */
+type Adapters = { readonly Express?: string; readonly Fastify?: string };
+
+/** The oldest and the newest release of each major version. Only the newest get adapters, which are slow to install. */
+const releases: readonly (readonly [version: string, adapters: Adapters])[] = [
+  ["10.0.0", {}],
+  ["10.4.22", { Express: "10.4.22", Fastify: "10.4.22" }],
+  ["11.0.0", {}],
+  ["11.2.16", { Express: "11.2.16", Fastify: "11.2.8" }],
+  ["12.0.0", {}],
+  ["12.8.0", { Express: "12.8.0", Fastify: "12.6.3" }],
+];
+
+async function install(version: string, adapters: Adapters): Promise<Consumer> {
+  const own = inject("tarballs").filter(({ name }) => /\/(protocol|core|lock|leader|schedule|sync|nestjs)$/.test(name));
+  const platforms = Object.entries(adapters).map(([name, pinned]) => [
+    `@nestjs/platform-${name.toLowerCase()}`,
+    pinned,
+  ]);
+  const dependencies = {
+    ...Object.fromEntries(own.map(({ name, file }) => [name, `file:${file}`])),
+    ...Object.fromEntries(platforms),
+    "@nestjs/common": version,
+    "@nestjs/core": version,
+    "reflect-metadata": version === "10.0.0" ? "0.1.14" : "0.2.2",
+    rxjs: "7.8.2",
+  };
+  return Consumer.install(dependencies, {
+    // NestJS 12 supports Node.js 20, but its dependency file-type declares 22.
+    npm_config_engine_strict: "false",
+    // @nestjs/core 12.0.0 declares version 11 of @nestjs/common as its peer.
+    npm_config_legacy_peer_deps: String(version === "12.0.0"),
+  });
+}
+
+describe.for(releases)("NestJS %s", ([version, adapters]) => {
   let consumer: Consumer;
 
   beforeAll(async () => {
-    const own = inject("tarballs").filter(({ name }) =>
-      /\/(protocol|core|lock|leader|schedule|sync|nestjs)$/.test(name),
-    );
-    const nest = ["common", "core", "platform-express", "platform-fastify"];
-    consumer = await Consumer.install(Object.fromEntries(own.map(({ name, file }) => [name, `file:${file}`])));
-    // NestJS 12 supports Node.js 20, but its dependency file-type declares 22.
-    await consumer.run("npm", "install", "--no-engine-strict", ...nest.map((name) => `@nestjs/${name}@${version}`));
-    await consumer.write("app.mjs", await readFile(new URL("nestjs/app.mjs", import.meta.url), "utf8"));
+    consumer = await install(version, adapters);
+    for (const file of ["app.mjs", "import-orders.mjs"]) {
+      await consumer.write(file, await readFile(new URL(`nestjs/${file}`, import.meta.url), "utf8"));
+    }
   });
 
   afterAll(() => consumer?.[Symbol.asyncDispose]());
 
-  test.for(["Express", "Fastify"])(
+  test("startup and shutdown follow the documented order for every order of imports", async () => {
+    await using server = await EmbeddedServer.start();
+    const args = ["import-orders.mjs", server.connectString];
+    await using app = new RunningProcess(process.execPath, args, { cwd: consumer.directory });
+    const { status, stdout, stderr } = await app.result;
+    expect({ status, stderr }).toEqual({ status: 0, stderr: "" });
+
+    const inEachModule = (event: string): string[] => Array.from({ length: 5 }, () => event);
+    const expected = [
+      ...inEachModule("onApplicationBootstrap"),
+      "job starts",
+      "job ends",
+      ...inEachModule("onModuleDestroy"),
+      ...inEachModule("beforeApplicationShutdown"),
+      "locked method ends",
+      ...inEachModule("onApplicationShutdown"),
+      "client closes",
+    ];
+    const applications = Object.entries(JSON.parse(stdout) as Record<string, string[]>);
+    expect(applications).toHaveLength(48);
+    for (const [imports, events] of applications) expect(events, imports).toEqual(expected);
+  });
+
+  test.for(Object.keys(adapters))(
     "on %s, SIGTERM ends keep-alive, and waits for leases before the last hook",
     async (adapter) => {
       await using server = await EmbeddedServer.start();

@@ -78,9 +78,25 @@ export function countProviders(modules: ModulesContainer, token: string | symbol
  */
 export function pinHookOrder(modules: ModulesContainer, first: Type, last: Type): void {
   for (const module of modules.values()) {
-    if (module.metatype === first) module.distance = Number.POSITIVE_INFINITY;
+    if (module.metatype === first) {
+      module.distance = Number.POSITIVE_INFINITY;
+      pinHighestPriority(module);
+    }
     if (module.metatype === last) module.distance = -1;
   }
+}
+
+/**
+ * Nest 12.8 sorts by `hooksPriority` before the distance. Directly before it sorts, it assigns a positive priority to
+ * the global modules and to the modules that they inject from, so this property must ignore assignments. All other
+ * modules keep the priority 0, and their distance decides.
+ */
+function pinHighestPriority(module: Module): void {
+  Object.defineProperty(module, "hooksPriority", {
+    configurable: true,
+    get: () => Number.POSITIVE_INFINITY,
+    set: () => {},
+  });
 }
 
 /**
