@@ -1,4 +1,4 @@
-import { createNoopMeter, type Meter, type ObservableCallback } from "@opentelemetry/api";
+import { createNoopMeter, type Meter, type Observable, type ObservableCallback } from "@opentelemetry/api";
 import { PrometheusExporter, PrometheusSerializer } from "@opentelemetry/exporter-prometheus";
 import { MeterProvider } from "@opentelemetry/sdk-metrics";
 import { type Client } from "@quorate/core";
@@ -101,6 +101,23 @@ describe("the gauges of an observation", () => {
     const values: number[] = [];
     for (let exports = 0; exports < 3; exports++) await callback?.({ observe: (value) => void values.push(value) });
     expect(values).toEqual([5, Number.NaN]);
+  });
+
+  it("keep the value of a series that continues if the SDK cannot forget a series", async () => {
+    const exporter = new PrometheusExporter({ preventServerStart: true });
+    const gauge = new MeterProvider({ readers: [exporter] }).getMeter("test").createObservableGauge("depth");
+    const withoutPrivateState: Observable = {
+      addCallback: (callback) => gauge.addCallback(callback),
+      removeCallback: (callback) => gauge.removeCallback(callback),
+    };
+    let paths = ["/ends", "/continues"];
+    observeGauge(withoutPrivateState, async () => paths.map((path) => ({ value: 5, attributes: { path } })));
+    await scrape("depth", exporter);
+    paths = ["/continues"];
+    expect(await scrape("depth", exporter)).toEqual([
+      expect.stringMatching(/"\/ends".* NaN$/i),
+      expect.stringMatching(/"\/continues".* 5$/),
+    ]);
   });
 });
 

@@ -2,7 +2,9 @@ import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { createServer, get, type RequestListener, type Server } from "node:http";
 import { createServer as createTlsServer, type ServerOptions } from "node:https";
+import { createRequire } from "node:module";
 import type { AddressInfo } from "node:net";
+import { dirname, join } from "node:path";
 import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { createSecureContext } from "node:tls";
@@ -16,6 +18,14 @@ import { eventually } from "../../../support/eventually.ts";
 import { testLogger } from "../../../support/logger.ts";
 import { refusingPort } from "../../../support/network/refusing-port.ts";
 import { certificateFor } from "../../../support/security/certificates.ts";
+
+const require = createRequire(import.meta.url);
+const { gte } = require("semver") as { gte(version: string, minimum: string): boolean };
+/** `UNDICI` is the entry point that test/runtimes selects. */
+const undiciDirectory = dirname(process.env["UNDICI"] ?? require.resolve("undici"));
+const { version: undiciVersion } = require(join(undiciDirectory, "package.json")) as { version: string };
+/** The dispatcher infers this from an export of undici. The tests use the version, so that they notice its removal. */
+const triesUrlNameFirst = gte(undiciVersion, "7.17.0");
 
 let registry: ServiceRegistry;
 let ejections: string[];
@@ -318,6 +328,11 @@ describe("TLS", async () => {
     expect([await read(dispatcher), await read(dispatcher)]).toEqual(["false", "false"]);
   });
 
+  test("rejects a certificate for another name if the Agent has only one connection", async () => {
+    await serveTls(stock);
+    await expect(read(trusting({ connections: 1 }))).rejects.toMatchObject({ code: "ERR_TLS_CERT_ALTNAME_INVALID" });
+  });
+
   test("accepts a certificate for the IP address with more concurrent requests than connections", async () => {
     const server = await serveTls(address, { names: ["orders", "stock"] });
     let connections = 0;
@@ -397,7 +412,7 @@ describe("TLS", async () => {
   });
 
   test("reports a reset of the first request's second handshake, and sends the other requests", async () => {
-    reset(await serveTls("RoundRobinPool" in undici ? address : orders), 2);
+    reset(await serveTls(triesUrlNameFirst ? address : orders), 2);
     expect(await errorsOf(trusting({ connections: 4 }), 5)).toEqual(["ECONNRESET"]);
   });
 
@@ -451,7 +466,7 @@ describe("TLS", async () => {
 
   test("prefers the URL's name to the address, except with undici before 7.17", async () => {
     await serveTls(both);
-    expect(await read(trusting())).toBe("RoundRobinPool" in undici ? "orders.service" : "false");
+    expect(await read(trusting())).toBe(triesUrlNameFirst ? "orders.service" : "false");
   });
 
   test("accepts a certificate for the servername of the caller's Agent", async () => {
