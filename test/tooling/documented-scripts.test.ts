@@ -35,7 +35,10 @@ test("the search of the pages finds scripts in commands and in tables", () => {
   expect(examples).toContain("examples/hot-config");
 });
 
-test.for(named)("npm run %s installs its dependencies first", (name) => {
+// `test:latest-peers` installs into a copy, and must not change the checkout.
+const runInCheckout = named.filter((name) => name !== "test:latest-peers");
+
+test.for(runInCheckout)("npm run %s installs its dependencies first", (name) => {
   // The minimal installation omits the workspaces that have these scripts' tools.
   const needsAll = /^(bench|check|format|docs)\b/.test(name);
   expect(firstCommandOf(name)).toContain(`node scripts/set-up.mjs${needsAll ? " all" : ""}`);
