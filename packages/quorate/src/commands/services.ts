@@ -1,7 +1,7 @@
 import type { Service, ServiceInstance } from "@quorate/registry";
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { awaitWrite, type Connected, serverCommand, setConnectedAction } from "../cli/command.ts";
-import { CommandError, ExitStatus, UsageError } from "../cli/exit-status.ts";
+import { awaitWrite, type Connected, serverCommand, setConnectedAction, withProgress } from "../cli/command.ts";
+import { CommandError, codeOf, ExitStatus, UsageError } from "../cli/exit-status.ts";
 import type { Run } from "../cli/run.ts";
 import { safeLine } from "../cli/safe-text.ts";
 import { inBatches } from "../cli/subtree.ts";
@@ -66,16 +66,39 @@ function idOption(flags: string, description: string): Option {
 }
 
 async function drainOrEnable(run: Connected, service: Service, id: string, options: Partial<Options>): Promise<void> {
-  const { setEnabled } = await import("@quorate/inspector/parts");
   const enabled = options.enable !== undefined;
-  const path = service.instances.find((one) => one.id === id)?.path;
+  const { instances } = service;
+  if (!enabled && options.force !== true) assertNotLastEnabled(instances, id);
+  // A sequential instance has two entries until the session of its predecessor has ended.
+  const paths = instances.filter((one) => one.id === id).map((one) => one.path);
+  const [path] = await changeEntries(run, paths, enabled);
   if (path === undefined)
     throw new CommandError(`${service.name} has no instance ${id}`, ExitStatus.noNode, { cause: { code: "NO_NODE" } });
-  const isLast = service.instances.every((one) => one.enabled === (one.path === path));
-  if (isLast && !enabled && options.force !== true)
-    throw new CommandError(`${id} is the last enabled instance; use --force to drain it`, ExitStatus.conflict);
-  await awaitWrite(setEnabled(run.client, path, enabled, undefined, { signal: run.signal }), "whether it was changed");
   run.out.applied({ path, id, enabled }, () => run.out.line(`${safeLine(id)} is ${enabled ? "enabled" : "drained"}`));
+}
+
+function assertNotLastEnabled(instances: readonly ServiceInstance[], id: string): void {
+  const enabledIds = new Set(instances.filter((one) => one.enabled).map((one) => one.id));
+  if (enabledIds.size === 1 && enabledIds.has(id))
+    throw new CommandError(`${id} is the last enabled instance; use --force to drain it`, ExitStatus.conflict);
+}
+
+/** Returns the paths of the changed entries. Skips an entry that has been deleted meanwhile. */
+async function changeEntries(run: Connected, paths: readonly string[], enabled: boolean): Promise<string[]> {
+  const { setEnabled } = await import("@quorate/inspector/parts");
+  const changed: string[] = [];
+  for (const path of paths) {
+    try {
+      const writing = setEnabled(run.client, path, enabled, undefined, { signal: run.signal });
+      await awaitWrite(writing, "whether it was changed");
+      changed.push(path);
+    } catch (error) {
+      if (codeOf(error) === "NO_NODE") continue;
+      if (changed.length === 0) throw error;
+      throw withProgress(run, error, `${changed.length} of ${paths.length} entries changed`);
+    }
+  }
+  return changed;
 }
 
 type Registry = InstanceType<typeof import("@quorate/registry")["ServiceRegistry"]>;
