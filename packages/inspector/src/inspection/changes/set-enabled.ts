@@ -1,5 +1,5 @@
 import { BadVersionError, type Client, NoNodeError } from "@quorate/core";
-import { backoffMs, ErrorCode, pause } from "@quorate/core/internal";
+import { backoffMs, compressLike, ErrorCode, pause } from "@quorate/core/internal";
 import { type CallOptions, compareAndSet, readNewest, withDeadline } from "@quorate/core/recipe";
 import { entryWithEnabled } from "@quorate/registry";
 import type { ShownInstance } from "../../view.ts";
@@ -38,7 +38,8 @@ export function setEnabled(
       }
       expected = stored;
       const entry = Buffer.from(entryWithEnabled(path, base.data, enabled, base.stat.mzxid));
-      const result = await compareAndSet(client, path, base, entry, { ...inner, isIdempotent: true });
+      const data = compressLike(base.data, entry);
+      const result = await compareAndSet(client, path, base, data, { ...inner, isIdempotent: true });
       if (result.kind === "written") return;
       await pause(backoffMs(failures, conflictBackoff), inner.signal);
     }
