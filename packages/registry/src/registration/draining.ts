@@ -1,6 +1,7 @@
-import { type Client, ClosedError } from "@quorate/core";
+import { type Client, ClosedError, InvalidArgumentError, TooLargeError } from "@quorate/core";
 import { drainOf } from "@quorate/core/internal";
 import type { EphemeralNode } from "@quorate/core/recipe";
+import { InvalidEntryError } from "../errors.ts";
 
 /**
  * After `client.drain()`, no registration or update enables an instance. An invalid `enabled` still fails validation.
@@ -11,6 +12,11 @@ export function disabledIfDraining<Details extends { readonly enabled?: unknown 
 ): Details {
   const isEnabled = details.enabled === undefined || details.enabled === true;
   return isEnabled && drainOf(client).signal.aborted ? { ...details, enabled: false } : details;
+}
+
+/** Whether an update that only sets `enabled` was rejected because of the registration's payload. */
+export function isPayloadError(error: unknown): boolean {
+  return error instanceof InvalidEntryError || error instanceof InvalidArgumentError || error instanceof TooLargeError;
 }
 
 /**

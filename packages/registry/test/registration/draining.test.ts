@@ -1,9 +1,10 @@
 import { Permission } from "@quorate/core";
 import { expect, test, vi } from "vitest";
+import { z } from "zod";
 import { testLogger } from "../../../../test/support/logger.ts";
 import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import { DubboRegistry } from "../../src/dubbo.ts";
-import { ServiceRegistry } from "../../src/index.ts";
+import { decodeInstance, ServiceRegistry } from "../../src/index.ts";
 
 const orders = { name: "orders", address: "10.0.0.1", port: 80 };
 
@@ -38,5 +39,23 @@ test("drain() logs no error if the registration is closed before its entry is di
   const { client, error } = await start();
   const registration = await new ServiceRegistry(client).register(orders);
   await Promise.all([client.drain(), registration.close()]);
+  expect(error).not.toHaveBeenCalled();
+});
+
+test.for([
+  ["fails validation", null],
+  ["cannot be written as JSON", 1n],
+  ["is too large", "x".repeat(2_000_000)],
+] as const)("drain() disables the entry if its payload was changed in place and %s", async ([, load]) => {
+  const { client, error } = await start();
+  const schema = z.object({ load: z.union([z.string(), z.bigint()]) });
+  const payload = { load: "low" };
+  const registration = await new ServiceRegistry(client, { schema }).register({ ...orders, payload });
+  Object.assign(payload, { load });
+  await client.drain();
+  const { path, enabled } = registration.instance;
+  const stored = decodeInstance(path, (await client.get(path)).data);
+  expect(stored).toMatchObject({ enabled: false, payload: { load: "low" } });
+  expect(enabled).toBe(false);
   expect(error).not.toHaveBeenCalled();
 });
