@@ -37,3 +37,31 @@ test.for([
 ] as const)("an error shows the message %s as %s", ([message, shown]) => {
   expect(new ProtocolError(message).message).toBe(shown);
 });
+
+test.for(["front/rear", "front?rear", "/rear", "fr@nt/rear", "front]/rear", "front?a=rear", "123/w", "123?w", "a:1/w"])(
+  "an error hides the password %s in the name of a Dubbo provider",
+  (password) => {
+    const name = encodeURIComponent(`dubbo://user:${password}@10.0.0.1:20880/a.B?side=provider`);
+    const { message } = new ProtocolError(`/dubbo/a.B/providers/${name}: failed`);
+    expect(message).toBe("/dubbo/a.B/providers/dubbo%3A%2F%2F...: failed");
+  },
+);
+
+test("an error hides a password with a slash in a URL that is a key", () => {
+  const { message } = new ProtocolError(`/keys/${encodeURIComponent("https://user:front/rear@example.org/")}`);
+  expect(message).toBe("/keys/https%3A%2F%2F...");
+});
+
+test.for(["https://example.org:8443/@scope/name", "https://example.org:8443/a@b", "http://[::1]/@ann"])(
+  "an error shows the key %s, whose @ is in the URL's path",
+  (url) => {
+    const path = `/keys/${encodeURIComponent(url)}`;
+    expect(new ProtocolError(path).message).toBe(path);
+  },
+);
+
+test("an error shows the address of a Dubbo provider that has an @ in a parameter", () => {
+  const name = encodeURIComponent("tri://10.0.0.1:20880/a.B?owner=ann@example.org");
+  const { message } = new ProtocolError(`/dubbo/a.B/providers/${name}`);
+  expect(message).toBe("/dubbo/a.B/providers/tri%3A%2F%2F10.0.0.1%3A20880%2Fa.B%3F...");
+});
