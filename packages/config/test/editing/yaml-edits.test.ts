@@ -25,6 +25,13 @@ test.each([
   expect(await edited("yaml", before, () => value, z.unknown())).toBe(after);
 });
 
+test.each([
+  ['db: {"size":8}\n', 'db: {"size":8,retries: 3}\n', { db: { size: 8, retries: 3 } }],
+  ['db: {"size":8}\n', 'db: {"size":8,"no":3}\n', { db: { size: 8, no: 3 } }],
+])("edit() adds a key to the compact map in %j, and writes %j", async (before, after, value) => {
+  expect(await edited("yaml", before, () => value, z.unknown())).toBe(after);
+});
+
 test("edit() can duplicate an item with stripped keys, which update() rejects", async () => {
   const text = "servers:\n  - { host: a, token: one }\n  - { host: b, token: two }\n";
   const schema = z.object({ servers: z.array(z.object({ host: z.string() })) });
