@@ -6,6 +6,8 @@ export interface Syntax {
   /** Whether `#` comments are allowed between brackets. */
   readonly hasComments: boolean;
   locate(text: string): Span;
+  /** The members that this document needs instead of the usual ones; undefined if it needs none. */
+  overridesFor?(text: string, root: Span): Partial<Syntax> | undefined;
   /** Describes an alias of an edited document that cannot be resolved; undefined if there is none. */
   brokenAlias?(text: string): string | undefined;
   /** The value that readers will decode for a scalar; undefined if the format omits it. */

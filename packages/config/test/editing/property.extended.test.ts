@@ -79,3 +79,59 @@ describe.each<Documents>(["json", "yaml", "toml", "properties"])(
     });
   },
 );
+
+describe("update() with the YAML codec and several rounds of random changes", () => {
+  /** Yields the text after each round. The second round empties the document, so that the third fills it again. */
+  async function* textsAfterEdits(random: Seeded, original: string): AsyncGenerator<string> {
+    const { decode } = await loadCodec("yaml", { op: "open", path: "/a" });
+    let text = original;
+    for (let round = 0; round < 4; round++) {
+      let wanted: unknown;
+      const changed = await updated("yaml", text, (draft: Container) => {
+        for (let i = 0; i < 3; i++) change(random, draft, "yaml", `n${i}`);
+        wanted = round === 1 ? {} : draft;
+        return wanted;
+      });
+      text = changed ?? text;
+      expect(isSame(await decode(Buffer.from(text)), wanted), text).toBe(true);
+      yield text.replace(/^\uFEFF/, "");
+    }
+  }
+
+  function isJson(text: string): boolean {
+    try {
+      JSON.parse(text);
+      return true;
+    } catch {
+      return false;
+    }
+  }
+
+  function withoutComments(text: string): string {
+    return text.replaceAll(/#.*/g, "").trim();
+  }
+
+  test.each(["indented", "compact"])("keeps a JSON document valid JSON if it is %s", async (layout) => {
+    for (const seed of seeds) {
+      const random = new Seeded(seed);
+      const { text } = drawDocument(random, "json");
+      const original = layout === "compact" ? text.replaceAll(/\s/g, "") : text;
+      for await (const result of textsAfterEdits(random, original)) {
+        expect(isJson(result), `seed ${seed}\n${original}\n=>\n${result}`).toBe(true);
+      }
+    }
+  });
+
+  test("does not make a YAML document look like broken JSON", async () => {
+    for (const seed of seeds) {
+      const random = new Seeded(seed);
+      const { text } = drawDocument(random, "yaml");
+      for await (const result of textsAfterEdits(random, text)) {
+        const content = withoutComments(result);
+        // YAML has no other way to write an empty map.
+        if (content === "{}" || !content.startsWith("{")) continue;
+        expect(isJson(result), `seed ${seed}\n${text}\n=>\n${result}`).toBe(true);
+      }
+    }
+  });
+});
