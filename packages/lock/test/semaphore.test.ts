@@ -65,6 +65,32 @@ describe("Semaphore", () => {
     expect(tree.children("/s/leases")).toHaveLength(1);
   });
 
+  it('acquire() with onSuspended: "abort" keeps the first position across a reconnect', async () => {
+    const lease = await acquired(b, 3);
+    const semaphore = new Semaphore(a.client, "/s", { limit: 3, onSuspended: "abort" });
+    const first = trackSettled(semaphore.acquire({ permits: 3 }));
+    await serveAll(a, b);
+    const second = trackSettled(semaphoreOf(b).acquire({ permits: 3 }));
+    await serveAll(a, b);
+    await a.session.disconnect();
+    await a.session.connect();
+    await serveAll(a, b);
+    await released(b, lease);
+    await serveAll(a, b);
+    expect([first.state, second.state]).toEqual(["done", "pending"]);
+  });
+
+  it('acquire() with onSuspended: "abort" returns a lease that a disconnect ends, also after a wait', async () => {
+    const lease = await acquired(b, 3);
+    const acquiring = new Semaphore(a.client, "/s", { limit: 3, onSuspended: "abort" }).acquire();
+    await serveAll(a, b);
+    await released(b, lease);
+    await serveAll(a, b);
+    const { signal } = await acquiring;
+    await a.session.disconnect();
+    expect(signal.reason).toMatchObject({ code: "LEASE_LOST", reason: "suspended" });
+  });
+
   it("tryAcquire() creates no permits if only some of the requested ones are free", async () => {
     const lease = await acquired(a, 2);
     const trying = trackSettled(semaphoreOf(b).tryAcquire({ permits: 2 }));
