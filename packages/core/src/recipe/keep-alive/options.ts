@@ -82,7 +82,8 @@ export function creationOf(path: string, data: Data, options: KeepOptions): Crea
  * Whether the node exists, as far as this process knows.
  *
  * - `present`: created, and not known to be gone. The state stays `present` while the connection is suspended,
- *   for an ephemeral node until the session's deadline. `EphemeralNode.isPresent` also checks the TTL.
+ *   for an ephemeral node until the session's deadline. `EphemeralNode.isPresent` also checks the TTL, and is false
+ *   during the node's own delete.
  * - `absent`: missing. The node is created as soon as `reason` no longer applies.
  * - `closed`: final.
  */

@@ -1,10 +1,12 @@
 import { CreateMode, ErrorCode } from "@quorate/protocol";
 import { describe, expect, it, vi } from "vitest";
 import { trackSettled } from "../../../../../test/support/fake/turns.ts";
+import type { EphemeralNode } from "../../../src/recipe/keep-alive.ts";
 import {
   aclWithout,
   deny,
   healthIntervalMs,
+  type KeeperProcess,
   processesForEach,
   reasonOf,
   recordStates,
@@ -188,6 +190,62 @@ describe("after a lost response", () => {
     process.takeWrites();
     await process.reconnect();
     expect(process.session.takeLog()).toEqual(["multi", "exists /n", "delete /n"]);
+  });
+});
+
+describe.each(["ephemeral", "persistent"] as const)("isPresent in mode %s", (mode) => {
+  /** A node whose health check has failed. Its delete is pending. */
+  async function deleting(): Promise<{ readonly process: KeeperProcess; readonly node: EphemeralNode }> {
+    const process = await start();
+    const node = await process.keep("1", { mode, healthCheck: process.healthCheck });
+    process.isHealthy = false;
+    await vi.advanceTimersByTimeAsync(healthIntervalMs);
+    await process.serveUntil("delete");
+    return { process, node };
+  }
+
+  it("is false while the response to the node's own delete is lost", async () => {
+    const { process, node } = await deleting();
+    await process.disconnect("applied");
+    expect([tree.paths, node.isPresent]).toEqual([["/"], false]);
+  });
+
+  it("stays false if the session ends before the response to the delete", async () => {
+    const { process, node } = await deleting();
+    await process.disconnect("applied");
+    await process.expire();
+    expect([tree.paths, node.isPresent]).toEqual([["/"], false]);
+  });
+
+  it("stays false after close() if the session ends before the response to the delete", async () => {
+    const process = await start();
+    const node = await process.keep("1", { mode });
+    void node.close();
+    await process.serveUntil("delete");
+    await process.disconnect("applied");
+    await process.expire();
+    expect([tree.paths, node.isPresent]).toEqual([["/"], false]);
+  });
+
+  it.each(["applied", "dropped"] as const)(
+    "is true again in the next session if the delete was %s and the check passes",
+    async (outcome) => {
+      const { process, node } = await deleting();
+      await process.disconnect(outcome);
+      await process.expire();
+      await process.setHealthy(true);
+      await process.connect();
+      expect(node.isPresent).toBe(false);
+      await run();
+      expect([tree.paths, node.isPresent]).toEqual([["/", "/n"], true]);
+    },
+  );
+
+  it("is true again after the server has denied the delete", async () => {
+    const { node } = await deleting();
+    deny("/", "delete");
+    await run();
+    expect([tree.paths, node.isPresent]).toEqual([["/", "/n"], true]);
   });
 });
 
