@@ -335,6 +335,18 @@ describe("close()", () => {
     expect(tree.paths).toEqual(["/"]);
   });
 
+  it("retries a denied delete although another node of the path and client is open but unhealthy", async () => {
+    const process = await start();
+    const node = await process.keep();
+    await process.keep("2", { healthCheck: () => false });
+    deny("/", "delete");
+    await served(node.close());
+    expect(tree.paths).toEqual(["/", "/n"]);
+    deny("/");
+    await run(30_000);
+    expect(tree.paths).toEqual(["/"]);
+  });
+
   it("leaves the znode to a node that started after an earlier node of the path has closed", async () => {
     const process = await start();
     const [first, second] = [await process.keep(), await process.keep()];
