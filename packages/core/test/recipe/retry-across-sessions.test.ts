@@ -1,4 +1,4 @@
-import { expect, it } from "vitest";
+import { expect, it, vi } from "vitest";
 import { flushMicrotasks, rejection, trackSettled } from "../../../../test/support/fake/turns.ts";
 import { retryAcrossSessions } from "../../src/recipe/retry.ts";
 import type { Session } from "../../src/session/session.ts";
@@ -34,6 +34,20 @@ it("retryAcrossSessions() retries in the next session if the session expires dur
   await opened.driver.session.serve();
   expect(await found.promise).toBe("found");
   expect(sessions[1]).not.toBe(sessions[0]);
+});
+
+it("retryAcrossSessions() retries in the next session after any error of an attempt whose session has ended", async () => {
+  const first = opened.client.session;
+  const result = trackSettled(
+    retryAcrossSessions(opened.client, undefined, async (session) => {
+      if (session !== first) return "retried";
+      await opened.driver.session.expire();
+      throw new Error("the lease was lost");
+    }),
+  );
+  await vi.advanceTimersByTimeAsync(100);
+  await opened.driver.session.connect();
+  expect(await result.promise).toBe("retried");
 });
 
 it("retryAcrossSessions() rejects on an error in a live session, on an abort and on close()", async () => {
