@@ -26,6 +26,8 @@ describe.each(["edit", "update"] as const)("%s() with the YAML codec", (op) => {
     ["# ids\r\n[]\r\n", "# ids\r\n- 7\r\n- 8\r\n", [7, 8]],
     ["{} # none\n", "a: 1 # none\n", { a: 1 }],
     ["{}\n  # none\n", 'a: "x\\ny"\n  # none\n', { a: "x\ny" }],
+    ["# limits\n{ }\n", "# limits\na: 1\n", { a: 1 }],
+    ["# ids\n[\n]\n", "# ids\n- x\n", ["x"]],
     ["~\n", "a: 1\n", { a: 1 }],
   ])("changes the YAML document %j to %j, in block style", async (before, after, value) => {
     expect(await store(before, value)).toBe(after);
