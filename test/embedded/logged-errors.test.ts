@@ -57,18 +57,42 @@ describe.for<[string, LoggerOf]>([
   });
 });
 
-test.for<[string, LoggerOf]>([
+class Attempts extends Array<Error> {
+  readonly #summary = "one attempt";
+  toJSON(): string {
+    return this.#summary;
+  }
+  [inspect.custom](): string {
+    return this.#summary;
+  }
+}
+
+const throwing = {
+  enumerable: true,
+  get(): never {
+    throw new Error("already read");
+  },
+};
+
+describe.for<[string, LoggerOf]>([
   ["NestJS's logger", withNest],
   ["a console", withConsole],
   ["pino", withPino],
-])("client.logger with %s writes an object whose getter throws", async ([, loggerOf]) => {
-  const object = {
-    job: "import",
-    get body(): never {
-      throw new Error("already read");
-    },
-  };
-  expect(await logged(loggerOf, object)).toContain("import");
+])("client.logger with %s", ([, loggerOf]) => {
+  const hiding = Object.defineProperty({}, "auth", { enumerable: true, get: () => token });
+
+  test.for<[string, object]>([
+    ["a getter that throws", Object.defineProperty({}, "body", throwing)],
+    ["an error whose code throws", Object.defineProperty(new Error("refused"), "code", throwing)],
+    ["a cause whose getter throws", new Error("refused", { cause: Object.defineProperty({}, "body", throwing) })],
+    ["a cause that is not an error", new Error("refused", { cause: hiding })],
+    ["an aggregated value that is not an error", new AggregateError([hiding, error])],
+    ["a subclass of Array with private fields", Attempts.of(error)],
+  ])("writes an object that has %s, without a secret", async ([, result]) => {
+    const output = await logged(loggerOf, { job: "import", result });
+    expect(output).toContain("import");
+    expect(output).not.toContain(token);
+  });
 });
 
 describe("client.logger with pino", () => {

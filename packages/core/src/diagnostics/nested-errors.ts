@@ -42,13 +42,17 @@ export function isPlain(value: unknown): value is object {
   return typeof value === "object" && value !== null && isPlainObject(value);
 }
 
+/** `Array.prototype` of any realm is an array itself, unlike the prototype of a subclass. */
+function isPlainArray(value: unknown): value is unknown[] {
+  return Array.isArray(value) && Array.isArray(Object.getPrototypeOf(value));
+}
+
 /** Searches breadth first. It skips instances of classes, whose private state a copy would lose. */
 function findContainers(root: object): Container[] {
   const found = new Map<unknown, Container>([[root, readContainer(root, 1)]]);
   for (const container of found.values()) {
     for (const value of container.values.values()) {
-      const isContainer = Array.isArray(value) || isPlain(value);
-      if (!isContainer) continue;
+      if (!isPlain(value) && !isPlainArray(value)) continue;
       if (!found.has(value) && container.depth < maxDepth) found.set(value, readContainer(value, container.depth + 1));
       found.get(value)?.parents.push(container);
     }
@@ -74,7 +78,7 @@ function readContainer(original: object, depth: number): Container {
 }
 
 function emptyCopyOf(original: object): object {
-  return Object.setPrototypeOf(Array.isArray(original) ? [] : {}, Object.getPrototypeOf(original) as object | null);
+  return Array.isArray(original) ? [] : {};
 }
 
 /**
