@@ -33,24 +33,38 @@ const isPermit = (name: string): boolean => hasUuid(name) && name.includes("-lea
 
 /** Contenders that share a listing search it once. */
 const searched = new WeakSet<Listing>();
-/** The sessions whose application keeps its own znodes in a directory `leases`, which may be expensive to list. */
-const withOwnLeases = new WeakSet<Session>();
+/**
+ * The sessions that no longer list a directory `leases`. Either the application keeps its own znodes in one, which may
+ * be expensive to list, or the session has no read permission.
+ */
+const skipsLeases = new WeakSet<Session>();
 
 /** Warns if the listing of a new contender shows another recipe at the queue's path. */
 export function warnOfOtherRecipe(listing: Listing, queue: WaitQueue, session: Session): void {
   const { names } = listing;
-  if (names.length === 1 || names.length === listing.contendersOf(queue).length || searched.has(listing)) return;
+  const hasOtherChildren = names.length !== 1 && names.length !== listing.contendersOf(queue).length;
+  if (!hasOtherChildren || searched.has(listing)) return;
   searched.add(listing);
   const own = kindsByMarker.get(queue.marker);
   if (own === undefined) return;
-  const { logger } = coreOf(session);
-  const warnOf = (others: readonly string[]): void => warnOfOtherKinds(logger, queue.directory, own, others);
-  warnOf(names.filter((name) => listing.indexOf(name, queue) === undefined && hasUuid(name)));
 
-  // Only a permit proves a semaphore: its two directories outlive it, and an application may use the same names.
-  if (!names.includes("leases") || !names.includes("locks") || withOwnLeases.has(session)) return;
-  session.children(joinPath(queue.directory, "leases")).then(
-    (children) => (children.every(isPermit) ? warnOf(children) : withOwnLeases.add(session)),
-    (error) => error instanceof NoAuthError && withOwnLeases.add(session),
-  );
+  const others = names.filter((name) => listing.indexOf(name, queue) === undefined && hasUuid(name));
+  warnOfOtherKinds(coreOf(session).logger, queue.directory, own, others);
+
+  const mayBeSemaphore = names.includes("leases") && names.includes("locks");
+  if (mayBeSemaphore && !skipsLeases.has(session)) void warnOfSemaphore(session, queue.directory, own);
+}
+
+/** Only a permit proves a semaphore: its two directories outlive it, and an application may use the same names. */
+async function warnOfSemaphore(session: Session, path: string, own: string): Promise<void> {
+  let children: readonly string[];
+  try {
+    children = await session.children(joinPath(path, "leases"));
+  } catch (error) {
+    // After any other error, a later contender lists the directory again.
+    if (error instanceof NoAuthError) skipsLeases.add(session);
+    return;
+  }
+  if (children.every(isPermit)) warnOfOtherKinds(coreOf(session).logger, path, own, children);
+  else skipsLeases.add(session);
 }
