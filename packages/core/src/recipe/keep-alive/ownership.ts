@@ -132,33 +132,53 @@ export abstract class Ownership {
   /**
    * Passes the data of the keeper's znode to `onEdit` if it has changed since the last confirmed write. Never rejects.
    *
-   * @param stat the stat of a znode that is known to be this keeper's. Omit it if a watch has reported a change.
+   * @param stat the stat of a znode that is known to be this keeper's
    * @returns whether it has waited for a read, after which `stat` may be outdated
    */
-  async readEdit(session: Session, path: string, stat?: Stat): Promise<boolean> {
-    if (this.#onEdit === undefined) return false;
-    if (stat !== undefined) {
-      if (!this.#isEdited(stat)) return false;
-      if (this.#lastEdit?.session === session && this.#lastEdit.mzxid === stat.mzxid) return false;
-      this.#lastEdit = { session, mzxid: stat.mzxid };
-    }
-    const read = async (): Promise<void> => {
-      if (stat !== undefined && !this.#isEdited(stat)) return;
-      // The caller's next request also finds a missing znode or an ended session.
-      const node = await retryInSession(session, () => session.get(path)).catch(() => undefined);
+  async readEdit(session: Session, path: string, stat: Stat): Promise<boolean> {
+    if (this.#onEdit === undefined || !this.#isEdited(stat)) return false;
+    const wasRequested = this.#lastEdit?.session === session && this.#lastEdit.mzxid === stat.mzxid;
+    if (wasRequested) return false;
+    this.#lastEdit = { session, mzxid: stat.mzxid };
+    await this.#enqueueRead(async () => {
+      // An earlier read in the queue may have reported this edit.
+      if (!this.#isEdited(stat)) return;
+      const node = await tryGet(session, path);
       if (node === undefined || !this.#isEdited(node.stat)) return;
-      if (this.isIntact(node.stat)) this.written = node.stat;
-      else if (!this.isEphemeral || node.stat.czxid !== stat?.czxid) return;
-      this.#onEdit?.(node.data);
-    };
-    this.#reading = this.#reading?.then(read) ?? read();
-    await this.#reading;
+      const isIntact = this.isIntact(node.stat);
+      const isSameEphemeral = this.isEphemeral && node.stat.czxid === stat.czxid;
+      if (isIntact) this.written = node.stat;
+      if (isIntact || isSameEphemeral) this.#onEdit?.(node.data);
+    });
     return true;
+  }
+
+  /** Like `readEdit()`, after a watch event. An event has no stat, so only an intact znode counts as this keeper's. */
+  async readEditAfterEvent(session: Session, path: string): Promise<void> {
+    if (this.#onEdit === undefined) return;
+    await this.#enqueueRead(async () => {
+      const node = await tryGet(session, path);
+      if (node === undefined || !this.#isEdited(node.stat)) return;
+      if (!this.isIntact(node.stat)) return;
+      this.written = node.stat;
+      this.#onEdit?.(node.data);
+    });
+  }
+
+  /** Runs one read at a time, so that `onEdit` receives the edits in order. */
+  #enqueueRead(read: () => Promise<void>): Promise<void> {
+    this.#reading = this.#reading?.then(read) ?? read();
+    return this.#reading;
   }
 
   #isEdited({ czxid, mzxid }: Stat): boolean {
     return mzxid > (czxid === this.written?.czxid ? this.written.mzxid : czxid);
   }
+}
+
+/** Ignores errors, because the keeper's next request also finds a missing znode or an ended session. */
+function tryGet(session: Session, path: string) {
+  return retryInSession(session, () => session.get(path)).catch(() => undefined);
 }
 
 /** Whether a takeover that failed with this error has to check the path again. */

@@ -8,8 +8,10 @@ export interface WatchedNode {
   isSame(stat: Stat): boolean;
   /** Whether the session created the znode, and so most likely has read permission. */
   readonly isOwn: boolean;
-  /** Called with the znode's stat, and without one as soon as its data changes. Must not reject. */
-  readEdit?(stat?: Stat): Promise<unknown>;
+  /** Called with the znode's stat. Must not reject. */
+  readEdit?(stat: Stat): Promise<unknown>;
+  /** Called as soon as the znode's data changes. Must not reject. */
+  readEditAfterEvent?(): Promise<void>;
 }
 
 export interface ExistenceWatch {
@@ -29,7 +31,7 @@ export function watchExistence(
   changed: () => void,
 ): ExistenceWatch {
   const node = watchOnce(session, { kind: "exists", path }, ({ type }) => {
-    if (type === "dataChanged") void watched.readEdit?.();
+    if (type === "dataChanged") void watched.readEditAfterEvent?.();
     changed();
   });
   const cancels = [node.cancel];
