@@ -52,19 +52,23 @@ export class LastInstances {
     const updates: Updates = new Map();
     if (now - this.#lastRemovalAt > Math.min(maxGapMs, this.#keepMs)) this.#burst.clear();
     const present = changes.filter(({ type }) => type !== "removed").map(({ node }) => node);
-    // An update moves a Dubbo provider to another path, which is not a loss. A second update may move it back.
-    const byId = new Map(this.#isKeyedById ? present.map((node) => [this.#keyOf(node), node]) : []);
-    const left = new Set(changes.filter(({ type }) => type === "removed").map(({ node }) => this.#keyOf(node)));
-    const movedTo = ({ node }: CacheChange) => (left.has(this.#keyOf(node)) ? byId.get(this.#keyOf(node)) : undefined);
+    const moves = this.#movesIn(changes);
+    let hasVanished = false;
+    let hasStayed = false;
     // Removals come first: after a resync, some instances may already have registered again.
-    const removed = changes.filter((change) => this.#remove(change, updates));
-    const hasVanished = removed.some((change) => movedTo(change) === undefined);
-    // A provider that has moved within its session was registered all the time.
-    const hasStayed = removed.some(
-      (change) => movedTo(change)?.stat.ephemeralOwner === change.node.stat.ephemeralOwner,
-    );
-    if (hasVanished) this.#lastRemovalAt = now;
-    if (hasVanished && !hasStayed && this.#enabled.size === 0) this.#keepBurst(now, updates);
+    for (const change of changes) {
+      const wasRemoved = this.#remove(change, updates);
+      if (!wasRemoved) continue;
+      const movedTo = moves.get(this.#keyOf(change.node));
+      if (movedTo === undefined) hasVanished = true;
+      // A provider that has moved within its session was registered all the time.
+      else if (movedTo.stat.ephemeralOwner === change.node.stat.ephemeralOwner) hasStayed = true;
+    }
+    if (hasVanished) {
+      this.#lastRemovalAt = now;
+      const hasLostAll = this.#enabled.size === 0 && !hasStayed;
+      if (hasLostAll) this.#keepBurst(now, updates);
+    }
     for (const node of present) this.#forget(node, updates);
     if (!this.#hasSurvivor && present.some((node) => this.#isEnabled(node))) {
       this.#dropKept(Number.POSITIVE_INFINITY, updates);
@@ -81,6 +85,21 @@ export class LastInstances {
     const updates: Updates = new Map();
     this.#dropKept(now, updates);
     return updates;
+  }
+
+  /**
+   * Returns the new znode of each instance that has moved, by key. An update moves a Dubbo provider to another path,
+   * which is not a loss. A second update may move it back.
+   */
+  #movesIn(changes: readonly CacheChange[]): Map<string, CachedNode> {
+    const moves = new Map<string, CachedNode>();
+    if (!this.#isKeyedById) return moves;
+    const removedKeys = new Set(changes.filter(({ type }) => type === "removed").map(({ node }) => this.#keyOf(node)));
+    for (const { type, node } of changes) {
+      const key = this.#keyOf(node);
+      if (type !== "removed" && removedKeys.has(key)) moves.set(key, node);
+    }
+    return moves;
   }
 
   /** Returns whether the znode of an enabled instance was deleted, even if it has been recreated since. */
