@@ -1,3 +1,4 @@
+import type { Stat } from "@quorate/core";
 import { hex, nodeName } from "@quorate/core/internal";
 import type { Liveness } from "@quorate/liveness";
 import type { Command } from "commander";
@@ -61,6 +62,10 @@ async function show({ client, out, signal }: Connected, path: string): Promise<n
     out.result(json, () => {});
   } else if (living.length === 0) {
     out.line("no live members");
+    // A stat does not distinguish a TTL znode from a persistent one.
+    const hasChildren = nodes.length > 1;
+    const mayBeMember = nodes.some(({ stat }) => wasWritten(stat) && !hasHadChildren(stat));
+    if (hasChildren || mayBeMember) out.note("members with a TTL are not listed; use 'quorate ls'");
   } else {
     const now = wallClockMs();
     const rows = living.map(({ path: at, data, stat }) => [
@@ -71,10 +76,15 @@ async function show({ client, out, signal }: Connected, path: string): Promise<n
     ]);
     await out.table(["ID", "FOR", "SESSION", "DATA"], rows);
   }
-  // A stat does not distinguish a TTL znode from a persistent one.
-  const mayHaveTtl = nodes.length > 1 || nodes.some(({ stat }) => !stat.cversion && stat.dataLength + stat.version > 0);
-  if (mayHaveTtl && living.length === 0 && !out.isJson) out.note("members with a TTL are not listed; use 'quorate ls'");
   return status;
+}
+
+function wasWritten({ dataLength, version }: Stat): boolean {
+  return dataLength > 0 || version > 0;
+}
+
+function hasHadChildren({ cversion }: Stat): boolean {
+  return cversion !== 0;
 }
 
 async function watchMembers({ client, out, signal }: Connected, path: string, { grace }: Options): Promise<void> {
