@@ -2,7 +2,7 @@ import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { EmbeddedServer } from "@quorate/testing";
 import { afterAll, beforeAll, expect, inject, test } from "vitest";
-import { codeBlocks } from "../docs/documents.ts";
+import { codeBlock } from "../docs/documents.ts";
 import { folderOf } from "../runtimes/support/runtimes.ts";
 import { Consumer } from "./consumer.ts";
 
@@ -108,9 +108,8 @@ test.for([
   { file: "lock.ts", command: "npx tsx lock.ts" },
   { file: "lock.mjs", command: "node lock.mjs" },
   { file: "lock.ts", command: "npx tsc lock.ts --module commonjs --target es2021 --skipLibCheck && node lock.js" },
-])("the README's sample runs as typed with $command", async ({ file, command }) => {
-  const [sample] = codeBlocks({ path: "README.md", text: await readFile("README.md", "utf8") });
-  await consumer.write(file, sample?.code ?? "");
+])("the README's lock sample runs as typed with $command", async ({ file, command }) => {
+  await consumer.write(file, codeBlock("README.md#a-lock").code);
   await using server = await EmbeddedServer.start();
   const output = await consumer.runWith({ QUORATE_CONNECT: server.connectString }, "sh", "-c", command);
   expect(output).toContain("holding the lock");

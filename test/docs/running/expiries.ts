@@ -197,6 +197,11 @@ const loadsConfig: Expiry = {
 
 /** By the block's name. */
 export const expiries: Readonly<Record<string, Expiry>> = {
+  "README.md#quorate": keeps("/groups/orders/", {
+    ready: (_, running) => running.waitForOutput("leading"),
+    continues: (stage, running) =>
+      Promise.all([serves("orders").continues(stage, running), running.waitForOutput("leading\nleading")]),
+  }),
   "docs/concepts/client.md#watches": reports(joins("/orders/2"), "created /orders/2"),
   "docs/concepts/client.md#caches": {
     ...reports(joins("/orders/2"), "added /orders/2"),
