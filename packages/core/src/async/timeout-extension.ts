@@ -11,50 +11,25 @@ import { chain } from "./promises.ts";
  * @internal
  */
 export class TimeoutExtension {
-  #isEnabled = false;
-  #onExtended: (() => void) | undefined;
-  #beforeStart: (() => Promise<void>) | undefined;
-  #onStart: (() => void) | undefined;
+  /** Whether the timeout starts the extension. Otherwise the timeout ends the call immediately. */
+  isEnabled = false;
+  /** Called at the timeout, ahead of `beforeStart`. */
+  onTimeout: (() => void) | undefined;
+  /** Ends the call's current wait for another contender. */
+  onStart: (() => void) | undefined;
+  /** Delays the start for requests that may still serve the call. It must not reject. */
+  beforeStart: (() => Promise<void>) | undefined;
   #timeout: Error | undefined;
-
-  get isEnabled(): boolean {
-    return this.#isEnabled;
-  }
 
   get hasStarted(): boolean {
     return this.#timeout !== undefined;
   }
 
-  /** Makes the timeout extend the call. */
-  enable(): void {
-    this.#isEnabled = true;
-  }
-
-  /** Makes the timeout end the call immediately, which is the default. */
-  disable(): void {
-    this.#isEnabled = false;
-  }
-
-  /** Sets the one listener that is called at the timeout, if the call is extended. */
-  onExtended(listener: () => void): void {
-    this.#onExtended = listener;
-  }
-
-  /** Sets the one callback that delays the start, for requests that may still serve the call. It must not reject. */
-  beforeStart(callback: () => Promise<void>): void {
-    this.#beforeStart = callback;
-  }
-
-  /** Sets the listener that ends the call's current wait for another contender. It replaces that of an earlier wait. */
-  onStart(listener: () => void): void {
-    this.#onStart = listener;
-  }
-
   start(timeout: Error): void {
-    this.#onExtended?.();
-    void chain(this.#beforeStart?.(), () => {
+    this.onTimeout?.();
+    void chain(this.beforeStart?.(), () => {
       this.#timeout = timeout;
-      this.#onStart?.();
+      this.onStart?.();
     });
   }
 
