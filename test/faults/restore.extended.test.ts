@@ -24,6 +24,17 @@ async function shellOf(ensemble: ZooKeeperEnsemble, id: number, backup: string) 
   return (commands: string) => promisify(execFile)("sh", ["-euc", commands], { env });
 }
 
+/** Waits until a member counts no ephemeral znodes. A failure shows those that remain, with their sessions. */
+async function untilNoEphemerals(ensemble: ZooKeeperEnsemble, id: number): Promise<void> {
+  await using reader = await connect(ensemble.member(id).connectString);
+  await eventually(async () => {
+    // ZooKeeper 3.8.0 can leave a commit unapplied until its next request (ZOOKEEPER-4537). `mntr` is not a request.
+    await reader.children("/");
+    const count = /^zk_ephemerals_count\t(\d+)$/m.exec(await ensemble.fourLetter(id, "mntr"))?.[1];
+    return expect(count, `member ${id}: ${await ensemble.fourLetter(id, "dump")}`).toBe("0");
+  });
+}
+
 test("the manual's restore gives a quorum with the backup's data, and a revived lock is released when its session expires", async () => {
   const directory = await mkdtemp(join(tmpdir(), "quorate-backup-"));
   onTestFinished(() => rm(directory, { recursive: true }));
@@ -50,8 +61,7 @@ test("the manual's restore gives a quorum with the backup's data, and a revived 
   await ensemble.ready();
 
   // Step 5.
-  for (const id of ids)
-    await eventually(async () => /^zk_ephemerals_count\t0$/m.test(await ensemble.fourLetter(id, "mntr")));
+  for (const id of ids) await untilNoEphemerals(ensemble, id);
 
   // Step 6.
   await using operator = await connect(ensemble.connectString);
