@@ -22,7 +22,7 @@ import { median, type Sample } from "./measure.ts";
 import { Host } from "./recipes/host.ts";
 
 /** The commit of the last release. */
-const lastRelease = "54f6fd0d";
+const lastRelease = "61b68179";
 const allowedLoss = 0.1;
 /** Excludes most of the JIT compiler's work from the measurement. */
 const warmUpRounds = 25;
