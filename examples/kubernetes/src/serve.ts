@@ -53,28 +53,29 @@ const config = await ConfigWatcher.open(client, "/config/orders", {
   schema: z.object({ warehouse: z.string() }),
   default: { warehouse: "north" },
 });
-phase = "ready"; // callers can find the instance before register() resolves
-await new ServiceRegistry(client).register({ name: "orders", port });
 
 async function stop(): Promise<void> {
   phase = "stopping";
   await client.shutdown({ httpServers: [server] });
-  log("stopped");
+  log("stopped"); // close your database here, not at the end of the file
 }
 closeWithGrace({ delay: 29_000, skip: ["uncaughtException", "unhandledRejection"] }, stop);
 void client.closed.then((error) => error && stop().then(() => process.exit(1))); // a rejected login
+
+phase = "ready"; // callers can find the instance before register() resolves
+await new ServiceRegistry(client).register({ name: "orders", port });
 
 async function logStates(): Promise<void> {
   for await (const state of client.states()) log("state", state);
 }
 
-await Promise.all([
-  logStates(),
-  new LeaderLatch(client, "/leaders/orders", { onError: "restart" }).run(async (term) => {
-    log("term-started"); // start the leader's work here
-    await term.ended;
-    log("term-ended");
-  }),
-]).catch((error: unknown) => {
+const logging = logStates();
+const leading = new LeaderLatch(client, "/leaders/orders", { onError: "restart" }).run(async (term) => {
+  log("term-started"); // start the leader's work here
+  await term.ended;
+  log("term-ended");
+});
+
+await Promise.all([logging, leading, client.closed]).catch((error: unknown) => {
   if (client.state !== "closed") throw error; // otherwise let stop() finish
 });

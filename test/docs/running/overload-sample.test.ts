@@ -21,7 +21,7 @@ const example = {
   code: readFileSync(path, "utf8")
     .replace(/"\.\/(.+)\.ts"/g, `"${pathToFileURL("examples/kubernetes/dist").href}/$1.js"`)
     .replace("timeoutMs: 10_000", "timeoutMs: 1_000")
-    .replace("closeWithGrace({", 'console.log("port:", String(port));\n$&'),
+    .replace("const logging", 'console.log("port:", String(port));\n$&'),
 };
 /** The same program with a callback that outlasts its `runTimeoutMs`. */
 const withHungCallback = (block: typeof example): typeof example => ({

@@ -16,7 +16,7 @@ import { listeningPortOf } from "../service-samples.ts";
 const path = "examples/kubernetes/src/serve.ts";
 const example = readFileSync(path, "utf8")
   .replace(/"\.\/(.+)\.ts"/g, `"${pathToFileURL("examples/kubernetes/dist").href}/$1.js"`)
-  .replace("closeWithGrace({", 'console.log("serving orders on port", String(port));\n$&');
+  .replace("const logging", 'console.log("serving orders on port", String(port));\n$&');
 const httpServices = "examples/http-services/src/serve.ts";
 // The service's files as one module, without the frontend.
 const greetings = ["running-service", "greetings", "serve"]
