@@ -44,3 +44,25 @@ test("the services of examples/compose have more than the 28 s of shutdown() to 
   const seconds = /stop_grace_period: (\d+)s/.exec(readFileSync("examples/compose/compose.yaml", "utf8"))?.[1];
   expect(Number(seconds)).toBeGreaterThan(28);
 });
+
+const skeletons = [
+  "README.md",
+  ...["service", "metrics"].map((page) => `docs/operating/${page}.md`),
+  ...["config", "config-rollout", "leader", "liveness", "queues", "registry", "schedule", "shards"].map(
+    (page) => `docs/recipes/${page}.md`,
+  ),
+  "docs/reference/leader.md",
+  ...["config", "leader", "liveness", "shards"].map((name) => `packages/${name}/README.md`),
+].map((path) => ({ path, code: codeBlocks({ path, text: readFileSync(path, "utf8") })[0]?.code ?? "" }));
+const kubernetes = "examples/kubernetes/src/serve.ts";
+
+test.for([...skeletons, { path: kubernetes, code: readFileSync(kubernetes, "utf8") }])(
+  "the first sample of $path has the shape of a program that keeps running",
+  ({ code }) => {
+    expect(code).toMatch(/^const client = /m);
+    expect(code).not.toMatch(/^await using /m);
+    // The callback of a mutex returns, so its run() is awaited.
+    expect(code).not.toMatch(/^(await|void) (?!new Mutex).*\.run\(/m);
+    expect(code).not.toMatch(/\.register\([^]*("SIGTERM"|closeWithGrace\()/);
+  },
+);
