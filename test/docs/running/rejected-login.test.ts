@@ -29,9 +29,19 @@ const greetings = ["running-service", "greetings", "serve"]
   .replace("connect(servers)", "connect(servers, {})")
   .replace('app.get("/health"', 'app.get("/livez", () => "ok");\n$&')
   .replace("return new RunningService", 'console.log("serving orders on port", String(bound));\n$&');
+const first = codeBlock("docs/operating/service.md#a-whole-service");
+const third = codeBlock("docs/operating/service.md#with-jobs-probes-and-metrics");
+/** The leader's sample, added to the first service as that page says. */
+const withLeader = [
+  'import { LeaderLatch } from "@quorate/leader";',
+  first.code,
+  /^const latch[^]*?^\}\);/m.exec(codeBlock("docs/recipes/leader.md#leader-election").code)?.[0],
+  /^await Promise\.all[^]*/m.exec(third.code)?.[0].replace("invoicing, closing", "leading"),
+].join("\n");
 const services = [
-  codeBlock("docs/operating/service.md#a-whole-service"),
-  codeBlock("docs/operating/service.md#with-jobs-probes-and-metrics"),
+  first,
+  { ...first, name: "the first service with a leader", code: withLeader },
+  third,
   ...["nestjs", "fastify"].map((name) => codeBlock(`docs/operating/frameworks.md#${name}`)),
   expressSample,
   { path, name: path, line: 1, code: example },

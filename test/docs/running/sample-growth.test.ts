@@ -1,5 +1,6 @@
 /** Grows the samples as a team would, and runs them as processes. test/docs/README.md explains the shape that they need. */
 import { afterAll, describe, test } from "vitest";
+import { eventually } from "../../support/eventually.ts";
 import type { RunningProcess } from "../../support/process/running-process.ts";
 import { CompiledBlocks } from "../compile.ts";
 import { type CodeBlock, codeBlock } from "../documents.ts";
@@ -71,7 +72,8 @@ const grownServers = [
   grown(service, withPool(withSecondJob(withLeader(withRequests(service.code))))),
 ];
 const signalled = [readme, service].map((block) => grown(block, withEarlySignal(block.code)));
-const compiled = new CompiledBlocks([grownLeader, ...grownServers, ...signalled]);
+const returning = grown(leader, edited(leader.code, /await term\.ended;/, ""));
+const compiled = new CompiledBlocks([grownLeader, returning, ...grownServers, ...signalled]);
 
 afterAll(() => compiled[Symbol.dispose]());
 
@@ -128,3 +130,13 @@ test.concurrent.for(signalled)(
     expect({ status, left: stage.server.leaks().ephemerals }).toEqual({ status: 0, left: [] });
   },
 );
+
+test.concurrent("the leader's sample exits if its callback returns, instead of living on without its job", async ({
+  expect,
+}) => {
+  await using stage = await Stage.open();
+  await using running = await start(returning, stage);
+  await running.waitForOutput("stopping");
+  await eventually(() => stage.server.stats.sessions === 1);
+  expect(await running.result).toMatchObject({ status: 0 });
+});

@@ -64,5 +64,8 @@ test.for([...skeletons, { path: kubernetes, code: readFileSync(kubernetes, "utf8
     // The callback of a mutex returns, so its run() is awaited.
     expect(code).not.toMatch(/^(await|void) (?!new Mutex).*\.run\(/m);
     expect(code).not.toMatch(/\.register\([^]*("SIGTERM"|closeWithGrace\()/);
+    expect(code).toMatch(
+      /^(\S.* )?await (.*client\.closed|client\.shutdown\(|\(const .* of .*\.watch\(\))|^closeWithGrace\(/m,
+    );
   },
 );
