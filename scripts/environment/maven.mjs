@@ -2,7 +2,7 @@
 import { createHash, randomUUID } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync } from "node:fs";
 import { homedir } from "node:os";
-import { delimiter, join } from "node:path";
+import { basename, delimiter, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { isInstalled } from "./packages.mjs";
 import { EnvironmentError, log, run } from "./shell.mjs";
@@ -13,14 +13,13 @@ const cache = join(process.env["XDG_CACHE_HOME"] ?? join(homedir(), ".cache"), "
 const goal = "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:build-classpath";
 
 /**
- * The class path of a peer's dependencies. Maven runs only if the `pom.xml` is new, or a jar is missing.
- * @param {string} peer
+ * The class path of the dependencies in a `pom.xml`. Maven runs only if the file is new, or a jar is missing.
+ * @param {string} pom
  */
-export async function mavenClassPath(peer) {
-  const pom = join(javaSources, peer, "pom.xml");
+export async function mavenClassPath(pom) {
   const file = join(cache, `classpath-${createHash("sha256").update(readFileSync(pom)).digest("hex").slice(0, 16)}`);
   if (!existsSync(file) || !readFileSync(file, "utf8").split(delimiter).every(existsSync)) {
-    log(`downloading the dependencies of the peer ${peer}`);
+    log(`downloading the dependencies of ${basename(dirname(pom))}`);
     mkdirSync(cache, { recursive: true });
     const partial = `${file}.${randomUUID()}`;
     const args = ["--batch-mode", "--quiet", "--file", pom, goal, `-Dmdep.outputFile=${partial}`];
@@ -34,6 +33,6 @@ export async function mavenClassPath(peer) {
 /** Downloads the dependencies of all peers, which could outlast a test's timeout. */
 export async function downloadJavaPeers() {
   if (!isInstalled("mvn")) return;
-  for (const peer of readdirSync(javaSources))
-    if (existsSync(join(javaSources, peer, "pom.xml"))) await mavenClassPath(peer);
+  const poms = readdirSync(javaSources).map((peer) => join(javaSources, peer, "pom.xml"));
+  for (const pom of poms.filter(existsSync)) await mavenClassPath(pom);
 }

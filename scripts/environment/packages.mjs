@@ -85,8 +85,9 @@ export async function installImageParts() {
   );
 }
 
-export async function installJava() {
+export async function installJavaAndMaven() {
   await install([["java", "default-jre-headless"]], "Java is missing, and ZooKeeper servers need it");
+  await install([["mvn", "maven"]], "Maven is missing, and the download of ZooKeeper 3.4 needs it");
 }
 
 export async function installTestTools() {

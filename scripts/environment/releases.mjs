@@ -1,23 +1,38 @@
 // @ts-check
 import { createHash } from "node:crypto";
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import {
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { mavenClassPath } from "./maven.mjs";
 import { allowsSkipping, unpackPackages } from "./other-suites.mjs";
-import { installJava } from "./packages.mjs";
+import { installJavaAndMaven } from "./packages.mjs";
 import { EnvironmentError, log, requiresAll } from "./shell.mjs";
 
 /**
- * The ZooKeeper releases that tests run as local processes, each with the Debian suite that has it and the names of its
- * jars.
+ * The ZooKeeper releases that tests run as local processes, each with the Debian suite that has it, or else the
+ * `pom.xml` whose only dependency is its jar.
+ *
+ * @type {Record<string, { suite: string } | { pom: string }>}
  */
 const releases = {
-  3.4: { suite: "bullseye", jars: ["zookeeper"] },
-  3.8: { suite: "bookworm", jars: ["zookeeper", "zookeeper-jute"] },
-  3.9: { suite: "sid", jars: ["zookeeper", "zookeeper-jute"] },
+  3.4: { pom: fileURLToPath(new URL("zookeeper-3.4/pom.xml", import.meta.url)) },
+  3.8: { suite: "bookworm" },
+  3.9: { suite: "sid" },
 };
+const suites = Object.values(releases).flatMap((source) => ("suite" in source ? source.suite : []));
+const poms = Object.values(releases).flatMap((source) => ("pom" in source ? source.pom : []));
 const serverPackage = "libzookeeper-java";
+const serverJars = ["zookeeper", "zookeeper-jute"];
 
 /**
  * The suite of the servers' libraries. All releases share it, because the libraries of the newest suite need a newer
@@ -45,12 +60,14 @@ const libraries = {
 };
 
 const cache = join(process.env["XDG_CACHE_HOME"] ?? join(homedir(), ".cache"), "quorate");
-/** The name includes a hash of this file, so that a change to it unpacks the releases again. */
-const unpacked = join(cache, `zookeeper-${hashOf(fileURLToPath(import.meta.url))}`);
+/** The name includes a hash of this file and each `pom.xml`, so that a change to one unpacks the releases again. */
+const unpacked = join(cache, `zookeeper-${hashOf([fileURLToPath(import.meta.url), ...poms])}`);
 
-/** @param {string} file */
-function hashOf(file) {
-  return createHash("sha256").update(readFileSync(file)).digest("hex").slice(0, 8);
+/** @param {readonly string[]} files */
+function hashOf(files) {
+  const hash = createHash("sha256");
+  for (const file of files) hash.update(readFileSync(file));
+  return hash.digest("hex").slice(0, 8);
 }
 
 /**
@@ -80,18 +97,19 @@ export async function prepareReleases() {
 }
 
 async function unpackReleases() {
-  await installJava();
+  await installJavaAndMaven();
   mkdirSync(cache, { recursive: true });
   const work = mkdtempSync(join(cache, "new-"));
   try {
     /** @type {Record<string, string[]>} */
     const packages = { [librarySuite]: Object.keys(libraries) };
-    for (const { suite } of Object.values(releases)) packages[suite] = [...(packages[suite] ?? []), serverPackage];
+    for (const suite of suites) packages[suite] = [...(packages[suite] ?? []), serverPackage];
     await unpackPackages(packages, work);
-    for (const [release, { suite, jars }] of Object.entries(releases)) {
+    for (const [release, source] of Object.entries(releases)) {
       const lib = join(work, "homes", release, "lib");
       mkdirSync(lib, { recursive: true });
-      for (const jar of jars) copyJar(join(work, suite), jar, lib, `${jar}-${release}`);
+      if ("pom" in source) copyFileSync(await mavenClassPath(source.pom), join(lib, `zookeeper-${release}.jar`));
+      else for (const jar of serverJars) copyJar(join(work, source.suite), jar, lib, `${jar}-${release}`);
       for (const jar of Object.values(libraries).flat()) copyJar(join(work, librarySuite), jar, lib, jar);
     }
     // Another run may have done the same meanwhile.

@@ -43,7 +43,7 @@ export function startCurator(): Promise<Actors> {
  * @param options further options of the JVM
  */
 export async function startJavaPeer(peer: string, options: readonly string[] = []): Promise<Actors> {
-  const dependencies = await mavenClassPath(peer);
+  const dependencies = await mavenClassPath(join(javaSources, peer, "pom.xml"));
   const path = [await compile(peer, dependencies), join(javaSources, peer), dependencies].join(":");
   return new Actors(new PeerProcess("java", [...jvmOptions, ...options, "-cp", path, "Peer"]));
 }
