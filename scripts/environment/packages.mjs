@@ -18,8 +18,7 @@ const docker = [
 /** Part of docker.io in some releases, and a separate package in others. @type {readonly Need[]} */
 const dockerClient = [["docker", "docker-cli"]];
 /**
- * The shells for the completion tests, `script` for a pseudo-terminal, docker-compose for one example, and jq and
- * openssl for the manual's scripts.
+ * The shells for the completion tests, `script` for a pseudo-terminal, and jq and openssl for the manual's scripts.
  *
  * @type {readonly Need[]}
  */
@@ -27,7 +26,6 @@ const testTools = [
   ["zsh", "zsh"],
   ["fish", "fish"],
   ["script", "bsdutils"],
-  ["docker-compose", "docker-compose"],
   ["jq", "jq"],
   ["openssl", "openssl"],
 ];
@@ -91,7 +89,21 @@ export async function installJavaAndMaven() {
 }
 
 export async function installTestTools() {
-  await install(testTools, "docker-compose, jq, openssl or a shell for the completion tests is missing");
+  await install(testTools, "jq, openssl or a shell for the completion tests is missing");
+}
+
+/**
+ * The command of Docker Compose, if this machine has it: Docker's plugin, or else the standalone program.
+ * @returns {Promise<readonly [program: string, ...args: string[]] | undefined>}
+ */
+export async function findCompose() {
+  if ((await run("docker", ["compose", "version"], { timeoutMs: 20_000 })).ok) return ["docker", "compose"];
+  return isInstalled("docker-compose") ? ["docker-compose"] : undefined;
+}
+
+export async function installCompose() {
+  if ((await findCompose()) !== undefined) return;
+  await install([["docker-compose", "docker-compose"]], "Docker Compose is missing, and one example's test needs it");
 }
 
 export async function installBrowser() {

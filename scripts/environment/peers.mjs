@@ -1,6 +1,6 @@
 // @ts-check
 import { downloadJavaPeers } from "./maven.mjs";
-import { install, installBrowser, installTestTools, isInstalled } from "./packages.mjs";
+import { install, installBrowser, installCompose, installTestTools, isInstalled } from "./packages.mjs";
 import { EnvironmentError, log, requiresAll } from "./shell.mjs";
 
 /** @import { Need } from "./packages.mjs" */
@@ -61,6 +61,7 @@ export async function installPeers() {
   await ifPossible(install(needs, "Some of the clients the interop tests run are missing"));
   await ifPossible(downloadJavaPeers());
   await ifPossible(installTestTools());
+  await ifPossible(installCompose());
   await ifPossible(installBrowser());
 }
 

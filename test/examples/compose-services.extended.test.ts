@@ -5,11 +5,11 @@ import { join, resolve } from "node:path";
 import { promisify } from "node:util";
 import { expect, test } from "vitest";
 import { parse, stringify } from "yaml";
-import { isInstalled } from "../../scripts/environment/packages.mjs";
+import { findCompose } from "../../scripts/environment/packages.mjs";
 import { eventually } from "../support/eventually.ts";
 import { provider } from "../support/servers/ensembles.ts";
 
-const canRun = provider === "docker" && isInstalled("docker-compose");
+const command = provider === "docker" ? await findCompose() : undefined;
 
 /**
  * Adapts the example for testing. Building the service image needs a registry, so the services run this machine's
@@ -35,7 +35,7 @@ async function composeFile(): Promise<string> {
 
 const boundMs = 240_000;
 
-test.skipIf(!canRun)(
+test.skipIf(command === undefined)(
   "the compose file starts a three-member ensemble and services that discover each other",
   { timeout: boundMs },
   async () => {
@@ -43,9 +43,10 @@ test.skipIf(!canRun)(
     const project = `quorate-compose-${process.pid}`;
     const file = join(directory, "compose.yaml");
     await writeFile(file, await composeFile());
-    const args = ["-p", project, "--project-directory", resolve("examples/compose"), "-f", file];
+    const [program, ...subcommand] = command ?? expect.fail("Docker Compose is missing");
+    const args = [...subcommand, "-p", project, "--project-directory", resolve("examples/compose"), "-f", file];
     const compose = async (...more: string[]): Promise<string> =>
-      (await promisify(execFile)("docker-compose", [...args, ...more])).stdout;
+      (await promisify(execFile)(program, [...args, ...more])).stdout;
     try {
       // The compose file starts the services only after the servers are healthy.
       await compose("up", "-d");
