@@ -62,3 +62,17 @@ test.each([
   count();
   expect(Math.max(...parsesPerTurn)).toBe(1);
 });
+
+test.each([
+  ["a: 1\nkept: 1e-7\n", "a: 1.0e-8\nkept: 1e-7\n", { a: 1e-8, kept: 1e-7 }],
+  ["a: [1]\n", "a: [1, -1.0e-7]\n", { a: [1, -1e-7] }],
+  ["a: 1\n", "a:\n  b: 1.0e+21\n", { a: { b: 1e21 } }],
+  ["a: x\n", 'a: "\\u007f"\n', { a: "\x7f" }],
+  ['a: "x"\n', 'a: "\\u0085"\n', { a: "\x85" }],
+  ["a: 'x'\n", 'a: "\\u2028"\n', { a: "\u2028" }],
+  ["a: |\n  x\n", 'a: "x\\n\\u009f\\n"\n', { a: "x\n\x9f\n" }],
+  ["kept: \x80\n", 'kept: \x80\n"\\u0080": 1\n', { kept: "\x80", "\x80": 1 }],
+  ['{"a": 1}', '{"a": 1.0e-7, "\\u007f": "\\uffff"}', { a: 1e-7, "\x7f": "\uffff" }],
+])("edit() changes %j to %j, whose new text YAML 1.1 reads equally", async (before, after, value) => {
+  expect(await edited("yaml", before, () => value, z.unknown())).toBe(after);
+});
