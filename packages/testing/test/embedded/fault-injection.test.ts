@@ -39,6 +39,15 @@ describe("expireSession", () => {
   it("throws for an unknown session", () => {
     expect(() => server.expireSession(1n)).toThrow(EmbeddedServerError);
   });
+
+  it.each([undefined, "0x1", 1])("throws INVALID_ARGUMENT for the id %j, and names the argument", (id) => {
+    expect(() => server.expireSession(id as never)).toThrow(
+      expect.objectContaining({
+        code: "INVALID_ARGUMENT",
+        message: expect.stringContaining("sessionId must be a bigint, such as client.session.id"),
+      }),
+    );
+  });
 });
 
 describe("dropConnections", () => {
