@@ -86,3 +86,11 @@ test.each([
   });
   expect([(await services("orders --drain a")).status, await isEnabled("a")]).toEqual([status, status !== 0]);
 });
+
+test("the help says that a restart ends a drain, as it does", async () => {
+  await services("orders --drain a");
+  await first.close();
+  await register("a");
+  expect(await isEnabled("a")).toBe(true);
+  expect((await services("--help")).stdout).toMatch(/until\s+--enable\s+or\s+its\s+restart/);
+});
