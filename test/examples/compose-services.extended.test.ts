@@ -43,10 +43,10 @@ test.skipIf(command === undefined)(
     const project = `quorate-compose-${process.pid}`;
     const file = join(directory, "compose.yaml");
     await writeFile(file, await composeFile());
-    const [program, ...subcommand] = command ?? expect.fail("Docker Compose is missing");
+    const [executable, ...subcommand] = command ?? expect.fail("Docker Compose is missing");
     const args = [...subcommand, "-p", project, "--project-directory", resolve("examples/compose"), "-f", file];
     const compose = async (...more: string[]): Promise<string> =>
-      (await promisify(execFile)(program, [...args, ...more])).stdout;
+      (await promisify(execFile)(executable, [...args, ...more])).stdout;
     try {
       // The compose file starts the services only after the servers are healthy.
       await compose("up", "-d");
