@@ -3,6 +3,8 @@
 name: Latest peers
 
 on:
+  # In a public repository, GitHub disables this workflow after 60 days without activity.
+  # `gh workflow enable latest-peers.yml` enables it again.
   schedule: [{ cron: "43 5 * * 1" }]
   workflow_dispatch:
 

@@ -3,6 +3,8 @@
 name: Links
 
 on:
+  # In a public repository, GitHub disables this workflow after 60 days without activity.
+  # `gh workflow enable links.yml` enables it again.
   schedule: [{ cron: "17 5 * * 1" }]
   workflow_dispatch:
   pull_request: { paths: ["**.md", ".github/workflows/links.yml"] }
