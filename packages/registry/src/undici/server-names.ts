@@ -36,6 +36,8 @@ interface Probe {
  * and the TLS options belong to the dispatcher that sends it. So a failed handshake is retried once with the other name.
  * After a name has worked, that takes a certificate error, which includes an `unrecognized_name` alert and the caller's
  * own errors from `checkServerIdentity`, a connector or an interceptor. A reset is then a failure to connect.
+ * So if a server starts to reject the URL's name with a reset or a generic alert, the address is not tried, and the
+ * dispatcher cannot connect to that instance until the instance registers again.
  *
  * A pool with a connection limit can lose the requests in its queue when a handshake fails. So until an instance's name
  * is known, only one request at a time is passed to its origin.
