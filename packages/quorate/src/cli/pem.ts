@@ -71,7 +71,10 @@ function hasPrivateKey(pem: string): boolean {
   return /-----BEGIN [A-Z0-9 ]*PRIVATE KEY-----/.test(pem);
 }
 
-/** Text outside the PEM blocks may be in any encoding. OpenSSL does not accept CR line endings. */
+/**
+ * Text outside the PEM blocks may be in any encoding. Lines may end in LF, CRLF or CR. They are converted to LF,
+ * because OpenSSL does not accept CR line endings.
+ */
 function pemIn(bytes: Buffer): string {
   try {
     return utf8(bytes).replace(/\r+\n?/g, "\n");

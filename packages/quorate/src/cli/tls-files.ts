@@ -63,6 +63,7 @@ function reread<File extends NamedBytes | undefined>(file: File): File {
   return { ...file, bytes: readFileSync(file.path) };
 }
 
+/** In a file, blank lines after the passphrase are ignored. */
 async function passphraseOf({ tlsPassphraseFile }: TlsFileOptions): Promise<string | undefined> {
   if (tlsPassphraseFile === undefined) return process.env["QUORATE_TLS_PASSPHRASE"];
   const { readNamedText } = await import("./input-text.ts");

@@ -49,6 +49,10 @@ function isParent(item: unknown): item is Record<string, unknown> {
 /**
  * The keys that the schema's output lacks, and that it never reads: a transform may only have renamed one. This runs the
  * schema again on the same document, whose getters record each read.
+ *
+ * The result is not exact. It names a key that the schema keeps unread in a function or a class instance, although the
+ * application may use that key. It can also name a key that the schema only tests with `in`. It misses a key that a
+ * plain (not discriminated) union drops.
  */
 async function ignoredKeys(format: Format<unknown>, schema: Schema, text: string, value: unknown): Promise<string[]> {
   const decoded = await format.decode(Buffer.from(text));
