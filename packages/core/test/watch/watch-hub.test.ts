@@ -83,6 +83,16 @@ describe("watch()", () => {
     await late.ready;
   });
 
+  /** Up to 3.8, a second addWatch replaces the mode of the first (ZOOKEEPER-4466). */
+  it("sends no narrower addWatch while a recursive watch is requested or confirmed", async () => {
+    hub.watch("/a", { mode: "recursive" });
+    const early = hub.watch("/a");
+    await link.answer();
+    const late = hub.watch("/a");
+    expect(link.log).toEqual(["addWatch /a recursive"]);
+    expect([early.current, late.current]).toEqual([true, true]);
+  });
+
   it("waits for a connection before sending addWatch", async () => {
     await link.disconnect();
     const watch = hub.watch("/a");
