@@ -1,7 +1,12 @@
 import type { Stat } from "@quorate/protocol";
 import { joinPath, nodeName, parentPath } from "../znode/path.ts";
 
-/** A znode as last read. Treat `data` as read-only: all callers get the same bytes. */
+/**
+ * A znode as last read. Treat `data` as read-only: all callers get the same bytes.
+ *
+ * The object's identity is not a version. A cache that reads an unchanged znode again replaces the object, without
+ * reporting a change or increasing its `revision`. To detect a change, compare `stat.czxid` and `stat.mzxid`.
+ */
 export interface CachedNode {
   readonly path: string;
   /** Null if the znode has no data, or if the cache does not store data. */
