@@ -53,6 +53,16 @@ describe("checkIfOverdue()", () => {
     expect(events).toEqual(["passed"]);
   });
 
+  it("accepts a response that is read only after the current iteration of the event loop", async () => {
+    const { session, events } = open();
+    await advance(600);
+    void monitor.checkIfOverdue();
+    // After an I/O callback, the pending immediates run before the event loop reads the socket again.
+    setImmediate(() => (session.acknowledgedAt = performance.now()));
+    await advance(5);
+    expect(events).toEqual([info]);
+  });
+
   it("notices that the machine has slept until the deadline", async () => {
     const { events, sleep } = open();
     sleep(600);
