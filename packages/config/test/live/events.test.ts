@@ -1,4 +1,4 @@
-import { type Transport, wireDriver } from "@quorate/core";
+import { connect, type Transport, wireDriver } from "@quorate/core";
 import { ErrorCode } from "@quorate/core/internal";
 import { describe, expect, test, vi } from "vitest";
 import * as z from "zod";
@@ -81,6 +81,29 @@ describe.each(readers)("%s", (_name, open) => {
       await world.run(100);
       await client.set("/app", '{"size":3}');
       await world.run(2_000);
+      expect(config.value).toEqual({ size: 3 });
+    }));
+
+  test("publishes a write that repeats the mzxid and version of its value after a restore", () =>
+    withConfig(async ({ client, ensemble, world }) => {
+      await using config = await open(client);
+      await client.create("/other");
+      // After an election, the restored server uses the same epoch again.
+      const backup = ensemble.snapshot();
+      ensemble.restart(1);
+      await world.run(3_000);
+      for (let count = 0; count < 10; count++) await client.set("/other", "");
+      const { mzxid, version } = await client.set("/app", '{"size":2}');
+      await world.run(1_000);
+      expect(config.value).toEqual({ size: 2 });
+
+      // The server rejects the reader until it has reached the reader's last zxid again.
+      ensemble.restore(backup);
+      await using operator = await connect(ensemble.connectString, { logger: testLogger() });
+      let lastZxid = 0n;
+      while (lastZxid < mzxid - 1n) lastZxid = (await operator.set("/other", "")).mzxid;
+      expect(await operator.set("/app", '{"size":3}')).toMatchObject({ mzxid, version });
+      await world.run(20_000);
       expect(config.value).toEqual({ size: 3 });
     }));
 

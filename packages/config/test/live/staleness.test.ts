@@ -73,6 +73,17 @@ describe.each(readers)("%s", (_name, open) => {
       expectAge(Date.now() - (await readSnapshot()).savedAtMs, 10_000);
     }));
 
+  test("open() returns the last valid value from the snapshot after an invalid change", () =>
+    withConfig(async ({ client, world }) => {
+      const earlier = await open(client, { snapshotFile });
+      await client.set("/app", "{");
+      await world.run(1_000);
+      expect(earlier.invalid).toBeDefined();
+      await earlier.close();
+      await using config = await open(client, { snapshotFile });
+      expect([config.value, config.snapshotError]).toEqual([{ size: 1 }, undefined]);
+    }));
+
   test("open() in an outage returns the snapshot after snapshotAfterMs, with its age", () =>
     withConfig(async ({ client, ensemble, warnings, world }) => {
       await (await open(client, { snapshotFile })).close();

@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { creatorAcl, openAcl, type Transport, wireDriver } from "@quorate/core";
+import { creatorAcl, digestAcl, openAcl, type Transport, wireDriver } from "@quorate/core";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
@@ -116,4 +116,21 @@ test("ConfigTree with one-shot watches starts from its snapshot and updates whil
   await writer.setAcl("/b", openAcl);
   await eventually(() => !tree.stale);
   expect(tree.value).toEqual({ x: 1, y: 1 });
+});
+
+test("ConfigTree with one-shot watches publishes during steady writes while another root is unreadable", async () => {
+  const { writer, tree } = await openTree(["/a", "/b"]);
+  // An ACL change triggers no watch, so a write precedes it.
+  await advancing(Promise.all([writer.create("/b/key", "1"), writer.setAcl("/b", [digestAcl("ann", "secret")])]));
+  await advance(400);
+  expect(tree.unreadable).toEqual(["/b"]);
+  const writes: Promise<unknown>[] = [];
+  for (let index = 0; index < 50; index++) {
+    const transaction = writer.transaction().delete(`/a/keys/k${index}`);
+    writes.push(transaction.create(`/a/keys/k${index + 1}`, "1").commit());
+    if (index === 10) writes.push(writer.set("/a/active", "1"));
+    await advance(70);
+  }
+  await Promise.all(writes);
+  expect(tree.value).toMatchObject({ active: 1 });
 });
