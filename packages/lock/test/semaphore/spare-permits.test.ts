@@ -153,6 +153,26 @@ describe("acquire() behind another client's waiter", () => {
     expect([grants, counts()]).toEqual([[0], { waiters: 2, permits: 3 }]);
   });
 
+  it.each(["first", "second"])(
+    "counts a waiter that takes its permit and leaves between the two listings of the %s count",
+    async (count) => {
+      const taking = stalled(3);
+      const blocker = count === "second" ? stalled(3) : undefined;
+      for (let waiter = 0; waiter < 2; waiter++) stalled(3);
+      acquire(3);
+      if (blocker !== undefined) {
+        await serve();
+        tree.delete(blocker);
+      }
+      await serveUntil(a, "getChildren");
+      await a.session.serve(1);
+      tree.create("/s/leases/lease-", CreateMode.persistentSequential);
+      tree.delete(taking);
+      await serve();
+      expect([grants, counts()]).toEqual([[], { waiters: 3, permits: 1 }]);
+    },
+  );
+
   it.each([
     ["a larger request", `_c_x-of9-${"f".repeat(16)}-2-lock-`],
     ["a waiter with another limit", `_c_x-of99-${"f".repeat(16)}-1-lock-`],
@@ -300,6 +320,14 @@ describe("calls that are admitted together", () => {
     for (let permit = 0; permit < 8; permit++) tree.create("/s/leases/lease-", CreateMode.persistentSequential);
     await serve();
     expect([grants, counts()]).toEqual([[0], { waiters: 2, permits: 9 }]);
+  });
+
+  it("do not create their permits again while other clients hold all permits", async () => {
+    await admitTogether({});
+    for (let permit = 0; permit < 9; permit++) tree.create("/s/leases/lease-", CreateMode.persistentSequential);
+    // serve() would never return if the call kept retrying.
+    await a.session.serve(20);
+    expect([grants, sent("create2 /s/leases"), a.session.open.length]).toEqual([[], 1, 0]);
   });
 
   it("retry only in turn after a create has failed", async () => {
