@@ -75,6 +75,15 @@ describe("acquireLease() in an empty queue", () => {
     expect(opened.driver.session.log).toContain("createContainer /l");
   });
 
+  it("serves the earlier call first if a later call begins while the directory is being created", async () => {
+    await remove("/l");
+    const first = await acquire({}, 0);
+    const { session } = opened.driver;
+    while (!session.log.includes("createContainer /l")) await session.serve(1);
+    const second = await acquire();
+    expect([first.state, second.state]).toEqual(["done", "pending"]);
+  });
+
   it("watches the holder's znode from the start if isLong is set", async () => {
     const lease = await (await acquire({ isLong: true })).promise;
     await remove(...ownPaths());
