@@ -61,7 +61,7 @@ export class Holds {
    */
   add<T extends Validity & AsyncDisposable>(name: string, lease: T, validity: Validity = lease): T | Promise<never> {
     if (this.#isOver) {
-      // Without a release, the next holder would wait for `lockDelayMs`, and an item would lose an attempt.
+      // Without a release, the next holder would wait for `lockDelayMs`.
       void lease[Symbol.asyncDispose]();
       return this.#closed.then(() => Promise.reject(new ClosedError(`${name}: the client has shut down`)));
     }
