@@ -418,6 +418,21 @@ describe("endBy()", () => {
     expect(lease.signal.reason).toMatchObject(nodeDeleted);
   });
 
+  it("beforeWrite() does not undo a release if its preparation outlasts the write", async () => {
+    const [lease, preparation] = [hold({ release: async () => {} }), pending()];
+    const abandonedWrite = (): Promise<void> => {
+      void lease.beforeWrite(preparation.promise);
+      return Promise.reject(failure);
+    };
+    await rejection(lease.endBy(abandonedWrite));
+    await lease.release();
+    preparation.resolve();
+    await flushMicrotasks();
+    const write = vi.fn(async () => {});
+    await expect(lease.endBy(write)).rejects.toMatchObject({ reason: "released" });
+    expect(write).not.toHaveBeenCalled();
+  });
+
   it("beforeWrite() returns the prepared value, and a deletion after it is not a loss", async () => {
     const lease = hold();
     await lease.endBy(async () => {

@@ -41,6 +41,16 @@ it("runWithTimeout() warns and releases a lock without a server 1 s after the ti
   expect(await result).toMatchObject({ code: "TIMEOUT" });
 });
 
+it("runWithTimeout() rejects a commit in the grace period, even of a transaction that began in time", async () => {
+  const { granted, lease } = start();
+  const commit = vi.fn(async () => []);
+  granted.transaction.mockReturnValue({ commit });
+  const early = lease.transaction();
+  await vi.advanceTimersByTimeAsync(50);
+  await expect(early.commit()).rejects.toMatchObject({ code: "LEASE_LOST", reason: "deadline-passed" });
+  expect([commit.mock.calls, granted.release.mock.calls]).toEqual([[], []]);
+});
+
 it("runWithTimeout() leaves no listener or deadline after a callback that ends in time", async () => {
   const { granted, lease, result } = start(() => "done");
   expect(await result).toBe("done");
