@@ -1,6 +1,7 @@
 import { EventEmitter } from "node:events";
 import { type Client, connect, wireDriver } from "@quorate/core";
 import { drainOf } from "@quorate/core/internal";
+import { Mutex } from "@quorate/lock";
 import { ServiceRegistry } from "@quorate/registry";
 import { Queue } from "@quorate/sync";
 import { EmbeddedServer } from "@quorate/testing";
@@ -27,6 +28,8 @@ interface Context {
 
 class FakeServer extends EventEmitter {
   listening = true;
+  /** `close()` calls it, as that of Node.js does. */
+  closeIdleConnections?: () => void;
   readonly #requestMs: number;
   readonly #record: (step: string) => void;
   #end: (() => void) | undefined;
@@ -40,6 +43,7 @@ class FakeServer extends EventEmitter {
   close(callback: () => void): void {
     this.#record("close");
     this.listening = false;
+    this.closeIdleConnections?.();
     const timer = setTimeout(callback, this.#requestMs);
     this.#end = () => {
       clearTimeout(timer);
@@ -111,6 +115,49 @@ async function startJob(client: Client, job: () => Promise<void>): Promise<void>
 const register = (client: Client) =>
   new ServiceRegistry(client).register({ name: "orders", address: "127.0.0.1", port: 8080 });
 
+/** Emits a request whose handler calls `end()` immediately. The body takes `sendMs` to send. */
+function respondSlowly(server: FakeServer, sendMs: number): void {
+  const members = { headersSent: true, writableEnded: true };
+  const response = Object.assign(new EventEmitter(), members);
+  server.emit("request", { httpVersionMajor: 1 }, response);
+  setTimeout(() => response.emit("close"), sendMs);
+}
+
+/** Shuts down a server, and returns how long after the call the server's idle connections were closed. */
+async function idleCloseMs({ shutdown, serve }: Context, traffic: (server: FakeServer) => void): Promise<number> {
+  const server = serve(3_000);
+  const startedAt = performance.now();
+  let closedAt = Number.NaN;
+  server.closeIdleConnections = () => void (closedAt = performance.now());
+  const done = shutdown({ httpServers: [server] });
+  traffic(server);
+  await done;
+  return closedAt - startedAt;
+}
+
+const delayedLock = (client: Client): Mutex => new Mutex(client, "/delayed", { lockDelayMs: 1_005 });
+
+/**
+ * Lets a call get `delayedLock()` between the release of the client's last lock and the next poll of `shutdown()`.
+ *
+ * @returns the call's error, and the client's state when the call rejected
+ */
+async function acquireAfterLastRelease({ client, other, shutdown }: Context): Promise<unknown> {
+  // The call has to wait for the lock delay, because the previous holder is evicted.
+  await delayedLock(other).acquire();
+  const [holder] = (await other.children("/delayed")).filter((name) => name.includes("-lock-"));
+  await other.delete(`/delayed/${holder}`);
+  const last = await new Mutex(client, "/last").acquire();
+  const acquiring = delayedLock(client)
+    .acquire()
+    .catch((error: unknown) => ({ error, state: client.state }));
+  const done = shutdown();
+  await sleep(1_001);
+  await last.release();
+  await done;
+  return acquiring;
+}
+
 describe("shutdown()", () => {
   const cases: Record<string, (context: Context) => Promise<void>> = {
     "closes the session immediately if there is no server, registration or job": async (context) => {
@@ -137,6 +184,36 @@ describe("shutdown()", () => {
       await startJob(client, () => sleep(9_000));
       await shutdown({ httpServers: [serve(10)] });
       expect(steps).toEqual(["close 9000", "closed 9010"]);
+    },
+    "does not close a server while the body of an ended response is being sent": async ({ shutdown, serve, steps }) => {
+      const server = serve(10);
+      const done = shutdown({ httpServers: [server] });
+      respondSlowly(server, 6_995);
+      await done;
+      expect(steps).toEqual(["close 7000", "closed 7010"]);
+    },
+    "keeps idle connections while a response that ended after close() is being sent": async (context) => {
+      const traffic = (server: FakeServer): void => {
+        setTimeout(() => server.emit("connection", new EventEmitter()), 4_990);
+        setTimeout(() => respondSlowly(server, 1_000), 5_100);
+      };
+      expect(await idleCloseMs(context, traffic)).toBeCloseTo(6_100, -1);
+    },
+    "keeps idle connections until a new connection has had 250 ms for its first request": async (context) => {
+      const traffic = (server: FakeServer): void => {
+        setTimeout(() => server.emit("connection", new EventEmitter()), 4_990);
+      };
+      expect(await idleCloseMs(context, traffic)).toBeCloseTo(5_240, -1);
+    },
+    "releases a lock that arrives after the last hold has ended, and leaves no lock delay": async (context) => {
+      await acquireAfterLastRelease(context);
+      await expect(delayedLock(context.other).run(() => "held", { timeoutMs: 500 })).resolves.toBe("held");
+    },
+    "closes the client before it rejects a call whose lock arrives after the last hold has ended": async (context) => {
+      expect(await acquireAfterLastRelease(context)).toMatchObject({
+        error: { code: "CLOSED", message: "lock /delayed: the client has shut down" },
+        state: "closed",
+      });
     },
     "meets its deadline if a job, a response and a hook hang during an outage": async (context) => {
       await register(context.client);
