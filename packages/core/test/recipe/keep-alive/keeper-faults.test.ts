@@ -124,6 +124,38 @@ describe("after a lost response", () => {
     expect([tree.paths, process.logged]).toEqual([["/"], []]);
   });
 
+  it("close() leaves a znode without proof that the node has adopted again after a failed health check", async () => {
+    const process = await start();
+    const node = await process.keep("1", { mode: "persistent", healthCheck: process.healthCheck });
+    tree.delete("/n");
+    await process.serveUntil("create2");
+    await process.disconnect();
+    tree.create("/n", CreateMode.persistent, 0n, "1");
+    await process.reconnect();
+    await process.setHealthy(false);
+    await process.setHealthy(true);
+    await served(node.set("2"));
+    await served(node.close());
+    expect([tree.paths, process.logged.at(-1)]).toEqual([["/", "/n"], unproven]);
+  });
+
+  it("close() deletes a znode that the node has taken over since it had no proof", async () => {
+    tree.create("/n", CreateMode.persistent, 0n, "theirs");
+    const restore = tree.backup();
+    const process = await start();
+    const node = await process.keep("1", { mode: "persistent" });
+    tree.delete("/n");
+    await process.serveUntil("create2");
+    await process.disconnect("applied");
+    await process.reconnect();
+    await process.disconnect();
+    restore();
+    await process.reconnect();
+    expect(tree.data("/n")).toBe("1");
+    await served(node.close());
+    expect([tree.paths, process.logged]).toEqual([["/"], []]);
+  });
+
   it.each([
     ["has other data", "exists", () => tree.set("/n", "theirs"), "occupied"],
     ["is written between the two reads", "getData", () => tree.set("/n", "2"), "present"],
@@ -246,6 +278,31 @@ describe.each(["ephemeral", "persistent"] as const)("isPresent in mode %s", (mod
     deny("/", "delete");
     await run();
     expect([tree.paths, node.isPresent]).toEqual([["/", "/n"], true]);
+  });
+});
+
+describe("while a write is in flight", () => {
+  it("a later set() is not overwritten by that write's retry after a version conflict", async () => {
+    const process = await start();
+    const node = await process.keep();
+    const first = trackSettled(node.set("2"));
+    await process.serveUntil("setData");
+    tree.set("/n", "an operator's");
+    const second = trackSettled(node.set("3"));
+    await run();
+    expect([tree.data("/n"), first.state, second.state]).toEqual(["3", "done", "done"]);
+  });
+
+  it("a later set() resolves only after a write of its own data", async () => {
+    const process = await start();
+    const node = await process.keep();
+    const first = trackSettled(node.set("2"));
+    await process.serveUntil("setData");
+    const second = trackSettled(node.set("3"));
+    await process.serveOne();
+    expect([tree.data("/n"), first.state, second.state]).toEqual(["2", "done", "pending"]);
+    await run();
+    expect([tree.data("/n"), second.state]).toEqual(["3", "done"]);
   });
 });
 

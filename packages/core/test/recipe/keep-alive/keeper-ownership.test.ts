@@ -1,9 +1,11 @@
 import { CreateMode, ErrorCode } from "@quorate/protocol";
 import { describe, expect, it } from "vitest";
-import { trackSettled } from "../../../../../test/support/fake/turns.ts";
+import { flushMicrotasks, trackSettled } from "../../../../../test/support/fake/turns.ts";
+import { TooLargeError } from "../../../src/errors/client-errors.ts";
 import {
   aclWithout,
   deny,
+  type KeeperProcess,
   processesForEach,
   reasonOf,
   recordStates,
@@ -157,6 +159,32 @@ describe.each([
   },
 );
 
+// Two processes of one release would agree on any mark, so these tests state the marks literally.
+describe("a mark has the stat that other releases expect", () => {
+  /** Returns the stat after the takeover, and that of the znode that the older process then recreates. */
+  async function marks(mode: "ephemeral" | "persistent") {
+    await (await start()).keep("old", { mode });
+    const next = await (await start()).keep("new", { mode });
+    const takenOver = statOf();
+    await served(next.close());
+    return { takenOver, provisional: statOf() };
+  }
+
+  it("in mode ephemeral", async () => {
+    const { takenOver, provisional } = await marks("ephemeral");
+    expect(takenOver).toMatchObject({ version: 1 });
+    expect(provisional).toMatchObject({ version: 2, mzxid: provisional.czxid });
+  });
+
+  it("in mode persistent", async () => {
+    const { takenOver, provisional } = await marks("persistent");
+    expect(takenOver.mzxid).toBeGreaterThan(takenOver.czxid);
+    expect(takenOver).toMatchObject({ pzxid: takenOver.mzxid, numChildren: 0 });
+    expect(provisional.cversion).toBeGreaterThan(0);
+    expect(provisional).toMatchObject({ pzxid: provisional.czxid, numChildren: 0 });
+  });
+});
+
 describe("keep() over another session's ephemeral znode", () => {
   it.each([0, 1])("creates a znode that a late delete of version %i does not match", async (version) => {
     tree.create("/n", CreateMode.ephemeral, 99n);
@@ -186,6 +214,59 @@ describe("keep() over another session's ephemeral znode", () => {
     change();
     await served(keeping.promise);
     expect([tree.data("/n"), process.logged]).toEqual(["1", []]);
+  });
+
+  /** Rejects the next transaction as the driver does if it exceeds `maxRequestBytes`. */
+  async function rejectAsTooLarge(process: KeeperProcess): Promise<void> {
+    await process.serveUntil("multi");
+    process.session.open.shift()?.reject(new TooLargeError("multi: too large", { op: "multi" }));
+    await flushMicrotasks();
+  }
+
+  it("sends its data only once, and still raises the version, if the data does not fit twice", async () => {
+    tree.create("/n", CreateMode.ephemeral, 99n, "theirs");
+    const process = await start();
+    const keeping = process.keeping();
+    await rejectAsTooLarge(process);
+    expect(process.session.open[0]?.operation).toMatchObject({
+      operations: [{ op: "delete" }, { data: null }, { op: "setData" }],
+    });
+    await served(keeping.promise);
+    expect([tree.data("/n"), statOf().version, process.logged]).toEqual(["1", 1, []]);
+  });
+
+  it.each([
+    { version: 0, transactions: 2 },
+    { version: 1, transactions: 1 },
+  ])(
+    "rejects with TOO_LARGE if the smallest replacement of version $version does not fit",
+    async ({ version, transactions }) => {
+      tree.create("/n", CreateMode.ephemeral, 99n, "theirs");
+      if (version === 1) tree.set("/n", "theirs");
+      const process = await start();
+      const keeping = process.keeping();
+      for (let count = 0; count < transactions; count++) await rejectAsTooLarge(process);
+      await expect(served(keeping.promise)).rejects.toMatchObject({ code: "TOO_LARGE" });
+      expect(tree.data("/n")).toBe("theirs");
+    },
+  );
+
+  it("replaces the znode without a write if the node's ACL forbids writes", async () => {
+    tree.create("/n", CreateMode.ephemeral, 99n, "theirs");
+    await (await start()).keep("1", { acl: aclWithout("write") });
+    expect([tree.data("/n"), statOf().version]).toEqual(["1", 0]);
+  });
+
+  it("sends no other transaction for 500 ms if the replacement is throttled", async () => {
+    tree.create("/n", CreateMode.ephemeral, 99n, "theirs");
+    const process = await start();
+    const keeping = process.keeping();
+    await process.serveUntil("multi");
+    await process.session.respondWithError(ErrorCode.THROTTLED_OP);
+    await run(499);
+    expect([keeping.state, tree.data("/n")]).toEqual(["pending", "theirs"]);
+    await run(1);
+    expect([keeping.state, tree.data("/n"), statOf().version]).toEqual(["done", "1", 1]);
   });
 
   it("deletes only the version that it has read if the driver has no transactions", async () => {
@@ -494,6 +575,19 @@ describe("after a restore from a backup", () => {
       expect([tree.data("/n"), states]).toEqual(["2", ["present"]]);
     },
   );
+
+  it("a node tries only one create if the backup has another session's znode at its path", async () => {
+    tree.create("/n", CreateMode.ephemeral, 99n, "theirs");
+    const restore = tree.backup();
+    tree.delete("/n");
+    const process = await start();
+    const node = await process.keep();
+    await process.disconnect();
+    restore();
+    process.takeWrites();
+    await process.reconnect();
+    expect([reasonOf(node), tree.data("/n"), process.takeWrites()]).toEqual(["occupied", "theirs", ["create2 /n"]]);
+  });
 
   it.each(["taken over", "recreated"])(
     "a node marks its takeover again if the znode predates its being %s",
