@@ -75,6 +75,18 @@ describe("observe()", () => {
     expect(await leaders.take()).toMatchObject([{ id: "b" }]);
   });
 
+  it("yields the same leader as leader() if a departure changes the order of negative sequence numbers", async () => {
+    // The smallest number sorts last only while a contender has a number that is not negative.
+    tree.create("/l/latch--000000005", CreateMode.ephemeral, 99n, "a");
+    const { path } = tree.create("/l/latch-0000000003", CreateMode.ephemeral, 99n, "b");
+    tree.create("/l/latch--2147483648", CreateMode.ephemeral, 99n, "c");
+    const leaders = consume(opened.driver, latch.observe());
+    expect(await leaders.take()).toMatchObject([{ id: "a" }]);
+    tree.delete(path);
+    expect(await leaders.take()).toMatchObject([{ id: "c" }]);
+    expect(await served(latch.leader())).toMatchObject({ id: "c" });
+  });
+
   it("yields an unreadable leader that joined without an event, and not its successor", async () => {
     const leaders = await observe(undefined);
     tree.createUnreadable(`/l/${unreadable.id}`);
