@@ -25,13 +25,20 @@ export abstract class Ownership {
   abstract readonly isEphemeral: boolean;
   /** Whether no other process can create a znode at the same path. */
   readonly hasUniqueName: boolean;
-  /** Whether a znode that `isOwn()` accepts may be deleted. Another process can store equal data, so that is no proof. */
+  /**
+   * Whether a znode that `isOwn()` accepts may be deleted. Another process can store equal data, so that is not a proof.
+   * The flag describes no particular znode: it stays false until the next confirmed create or takeover.
+   */
   hasProof = true;
   protected readonly creation: Creation;
   protected predecessor: Stat | undefined;
   /** The znode after this keeper's last write, or after the last edit that it has read. */
   protected written: Stat | undefined;
-  /** The data of a write whose response was lost. */
+  /**
+   * The data of a write whose response was lost, or of an ephemeral takeover, whose response does not identify the
+   * znode. It is both the evidence that a znode is this keeper's (`isOwn()`), and the reason why a cleanup is due
+   * (`isUnconfirmed`).
+   */
   protected lostWrite: { readonly data: Data } | undefined;
   /** Sessions of this keeper, whose znodes may still exist. */
   readonly #sessions = new Set<bigint>();
