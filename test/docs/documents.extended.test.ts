@@ -19,6 +19,25 @@ test("every link to a file or heading in the repository resolves", () => {
   expect(broken).toEqual([]);
 });
 
+test("every invariant in a folder's README quotes the title of a test in the file that it links", () => {
+  const rows = documents()
+    .filter(({ path }) => path.includes("/src/"))
+    .flatMap(({ path, text }) => {
+      const table = /^\| Invariant .*\n.*\n((?:\|.*\n)+)/m.exec(text)?.[1] ?? "";
+      return table.match(/.+/g)?.map((row) => ({ path, row })) ?? [];
+    });
+  const isGuarded = ({ path, row }: (typeof rows)[number]): boolean => {
+    const tests = [...row.matchAll(/\]\(([^)]+\.test\.ts)\): "((?:[^"]|", ")+)"/g)];
+    const exists = ([, file = "", titles = ""]: RegExpExecArray): boolean => {
+      const source = readFileSync(resolve(dirname(path), file), "utf8");
+      return titles.split('", "').every((title) => source.includes(title));
+    };
+    return tests.length > 0 && tests.every(exists);
+  };
+  expect(rows.length).toBeGreaterThan(100);
+  expect(rows.filter((row) => !isGuarded(row))).toEqual([]);
+});
+
 /**
  * The hosts that documents may link to. .github/workflows/links.yml checks that the pages exist, because that needs a
  * network.
