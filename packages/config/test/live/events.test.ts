@@ -99,7 +99,7 @@ describe.each(readers)("%s", (_name, open) => {
 
       // The server rejects the reader until it has reached the reader's last zxid again.
       ensemble.restore(backup);
-      await using operator = await connect(ensemble.connectString, { logger: testLogger() });
+      await using operator = await connect(ensemble.connectString, { logger: false });
       let lastZxid = 0n;
       while (lastZxid < mzxid - 1n) lastZxid = (await operator.set("/other", "")).mzxid;
       expect(await operator.set("/app", '{"size":3}')).toMatchObject({ mzxid, version });
