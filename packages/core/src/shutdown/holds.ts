@@ -116,6 +116,7 @@ export class Holds {
   }
 }
 
+/** Uses `peek()`, because a poll must not make the session's deadline final. */
 function isHeld({ validity }: Hold): boolean {
   return timers.performance.now() < peek(() => validity.validUntil);
 }

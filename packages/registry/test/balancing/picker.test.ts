@@ -186,6 +186,15 @@ describe.each([4, 100])("pick() with weighted() and %i instances", (count) => {
     expect(picksOf([1])(({ id }) => id !== "0")).toEqual([undefined]);
   });
 
+  it("returns undefined if the filter passes only weights of 0 and no instance is ejected", () => {
+    const all = Array.from({ length: count }, (_, i) => instance(`${i}`));
+    const pick = pickerOf<unknown>(
+      weighted(({ id }) => (id === "0" ? 1 : 0)),
+      all,
+    );
+    expect(pick(({ id }) => id !== "0")).toBeUndefined();
+  });
+
   it("skips an ejected instance if all weights are 0", () => {
     expect(picksOf([])({ zone: "a" })).toEqual(["1"]);
   });
