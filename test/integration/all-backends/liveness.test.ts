@@ -197,8 +197,10 @@ describe("EphemeralNode", () => {
       isHealthy = true;
       await eventually(async () => node.isPresent && (await seen(node.path)) !== undefined);
       isHealthy = failure;
-      await eventually(async () => !node.isPresent && (await seen(node.path)) === undefined);
-      expect(node.state).toMatchObject({ kind: "absent", reason: "unhealthy" });
+      // `isPresent` and the observer can both report the delete before the node has its response.
+      await eventually(() => node.state.kind === "absent");
+      expect(node).toMatchObject({ isPresent: false, state: { kind: "absent", reason: "unhealthy" } });
+      expect(await seen(node.path)).toBeUndefined();
     }
   });
 });
