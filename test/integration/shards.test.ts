@@ -84,6 +84,8 @@ async function sizes(): Promise<Record<string, number>> {
 test("Shards balances the shards and moves as few as possible when a member joins, leaves or dies", async () => {
   const [a, b] = [await start("a"), await start("b")];
   await eventually(async () => expect(await sizes()).toEqual({ a: 6, b: 6 }));
+  // The observer can see a new owner before that member has received its own response.
+  await eventually(() => a.tokensByShard.size === 6 && b.tokensByShard.size === 6);
   const before = await a.shards.owners();
   expect(before.map(({ shard }) => shard)).toEqual(Array.from({ length: 12 }, (_, shard) => shard));
   for (const member of [a, b]) {
@@ -109,7 +111,6 @@ test("Shards balances the shards and moves as few as possible when a member join
   await a.client.close();
   await eventually(async () => expect(await sizes()).toEqual({ c: 12 }));
   expect(await failureOf(a.ended)).toMatchObject({ code: "CLOSED" });
-  // The observer can see the new owner before that member has received its own response.
   await eventually(async () => expect(c.shards.owned).toHaveLength(12));
 });
 
