@@ -2,6 +2,7 @@ import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { keepAlive } from "../../src/recipe/keep-alive.ts";
 import { NodeLease } from "../../src/recipe/lease/node-lease.ts";
 import { peek } from "../../src/session/peek.ts";
+import { holdsOf } from "../../src/shutdown/holds.ts";
 import { clientForEach } from "../support/client-for-each.ts";
 
 const opened = clientForEach();
@@ -67,4 +68,14 @@ it("set() of a kept znode after a stall lets an unread response save the session
   expect(lease.signal.aborted).toBe(false);
   await opened.driver.session.serve();
   await setting;
+});
+
+it("a shutdown's poll of the holds after a stall lets an unread response save the session", async () => {
+  const holds = holdsOf(opened.client);
+  const lease = await holds.add("lock /l", stall());
+  const waiting = holds.waitForCurrent(() => 1_000);
+  readResponse();
+  await vi.advanceTimersByTimeAsync(300);
+  await waiting;
+  expect([lease.signal.aborted, opened.client.state]).toEqual([false, "connected"]);
 });

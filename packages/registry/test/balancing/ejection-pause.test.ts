@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { InstanceStats, resolvedPolicy } from "../../src/balancing/ejection.ts";
 
 const paths = ["/a", "/b", "/c", "/d"];
@@ -46,4 +46,11 @@ test("no pause begins for instances that have never worked", () => {
 
 test("no pause begins while the failing instances are within the limit", () => {
   expect(pausesOf((index, second) => index < 2 && second >= 10).from).toEqual([]);
+});
+
+test("no pause begins for a sole instance, which is never ejected", () => {
+  const onPause = vi.fn<() => void>();
+  const stats = new InstanceStats(resolvedPolicy({}), onPause);
+  for (let now = 0; now < 2_000; now += 20) stats.reported("/a", now < 1_000 ? "success" : "failure", ["/a"], now);
+  expect(onPause).not.toHaveBeenCalled();
 });
