@@ -40,7 +40,7 @@ describePeer("Apache Curator", (server) => {
     await a.call("discovery.start", basePath);
     await a.call("discovery.register", basePath, "orders", "one", "10.0.0.1", 8080, "blue");
     await eventually(() => expect(words).toEqual(["snapshot 0", 'added one 10.0.0.1:8080 "blue"']));
-    expect(names.names).toEqual(["orders"]);
+    await eventually(() => expect(names.names).toEqual(["orders"]));
     expect(orders.instances[0]).toMatchObject({ name: "orders", serviceType: "DYNAMIC", enabled: true });
     expect(orders.resolve().href).toBe("http://10.0.0.1:8080/");
     expect(Math.abs(Date.now() - (orders.pick()?.registrationTimeUTC ?? 0))).toBeLessThan(3_600_000);
