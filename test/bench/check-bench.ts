@@ -22,7 +22,7 @@ import { median, type Sample } from "./measure.ts";
 import { Host } from "./recipes/host.ts";
 
 /** The commit of the last release. */
-const lastRelease = "61b68179";
+const lastRelease = "a7eeb4b9";
 const allowedLoss = 0.1;
 /** Excludes most of the JIT compiler's work from the measurement. */
 const warmUpRounds = 25;
