@@ -5,7 +5,7 @@ import { simulate } from "@quorate/testing/simulation";
 import { describe, expect, it } from "vitest";
 import { runs } from "./support/runs.ts";
 
-// 3.8.0 returns no stat for a create in a transaction, so the client has to find it.
+// No server returns a stat for a plain create in a transaction, so the client has to build it.
 describe.for(["3.8.0", "3.9.6"])("on ZooKeeper %s", (version) => {
   it("the set() that creates a configuration with a history resolves with the znode's version and mzxid", () =>
     simulate(runs(1), async (world) => {

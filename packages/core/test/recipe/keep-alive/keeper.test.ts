@@ -191,7 +191,8 @@ describe("EphemeralNode after session expiry", () => {
     const node = await kept();
     const before = node.state.kind === "present" ? node.state.czxid : 0n;
     await nextSession({ nodeStays: true });
-    expect(driver.session.log).toEqual(["create2 /n", "exists /n", "multi", "create2 /n", "exists /n", "exists /n"]);
+    const replacement = ["create2 /n", "exists /n", "multi", "exists /n"];
+    expect(driver.session.log).toEqual([...replacement, "create2 /n", "exists /n", "exists /n"]);
     expect(node.state).toMatchObject({ kind: "present", path: "/n" });
     expect(node.state.kind === "present" && node.state.czxid > before).toBe(true);
   });
