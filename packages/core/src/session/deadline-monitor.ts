@@ -62,8 +62,8 @@ export class DeadlineMonitor {
     const state = this.#state;
     if (!("info" in state)) return state.validUntil;
     if (this.#finalDeadline !== undefined) return this.#finalDeadline;
-    const { negotiatedTimeoutMs } = state.info;
-    return certainUntil(this.#session, negotiatedTimeoutMs, marginOf(negotiatedTimeoutMs, this.#marginMs));
+    const timeoutMs = state.info.safeTimeoutMs ?? state.info.negotiatedTimeoutMs;
+    return certainUntil(this.#session, timeoutMs, marginOf(timeoutMs, this.#marginMs));
   }
 
   /**

@@ -10,15 +10,15 @@ import { asleepSince } from "./clock.ts";
  * tick (org.apache.zookeeper.server.quorum.Leader). If the follower dies in between, the leader may count from half a
  * tick earlier. A session timeout is at least two ticks, so half a tick is at most a quarter of it.
  */
-export function marginOf(negotiatedTimeoutMs: number, requestedMs: number = negotiatedTimeoutMs / 4): number {
-  return Math.min(requestedMs, (negotiatedTimeoutMs * 3) / 4);
+export function marginOf(timeoutMs: number, requestedMs: number = timeoutMs / 4): number {
+  return Math.min(requestedMs, (timeoutMs * 3) / 4);
 }
 
 /** The warning for a margin that `marginOf()` reduces, or undefined if the margin applies in full. */
-export function marginWarning(option: string, negotiatedTimeoutMs: number, requestedMs = 0): string | undefined {
-  const marginMs = marginOf(negotiatedTimeoutMs, requestedMs);
+export function marginWarning(option: string, timeoutMs: number, requestedMs = 0): string | undefined {
+  const marginMs = marginOf(timeoutMs, requestedMs);
   if (marginMs === requestedMs) return undefined;
-  return `${option} is reduced from ${requestedMs} to ${marginMs} ms, three quarters of the granted session timeout of ${negotiatedTimeoutMs} ms; raise the timeout and, if the servers limit it, their maxSessionTimeout`;
+  return `${option} is reduced from ${requestedMs} to ${marginMs} ms, three quarters of the granted session timeout of ${timeoutMs} ms; raise the timeout and, if the servers limit it, their maxSessionTimeout`;
 }
 
 /**
@@ -28,8 +28,8 @@ export function marginWarning(option: string, negotiatedTimeoutMs: number, reque
  * @param acknowledgedAt when the last acknowledged request was *sent*. The time of its response, or of a disconnect,
  *   would be too late.
  */
-function sessionDeadline(acknowledgedAt: number, negotiatedTimeoutMs: number, marginMs: number): number {
-  return acknowledgedAt + negotiatedTimeoutMs - marginMs - asleepSince(acknowledgedAt);
+function sessionDeadline(acknowledgedAt: number, timeoutMs: number, marginMs: number): number {
+  return acknowledgedAt + timeoutMs - marginMs - asleepSince(acknowledgedAt);
 }
 
 /**
@@ -42,11 +42,11 @@ export function certainUntil(
     acknowledgedAt,
     silentFrom,
   }: { readonly acknowledgedAt: number | undefined; readonly silentFrom?: number | undefined },
-  negotiatedTimeoutMs: number,
+  timeoutMs: number,
   marginMs: number,
 ): number {
   if (acknowledgedAt === undefined) return Number.NEGATIVE_INFINITY;
-  const usual = sessionDeadline(acknowledgedAt, negotiatedTimeoutMs, marginMs);
+  const usual = sessionDeadline(acknowledgedAt, timeoutMs, marginMs);
   if (silentFrom === undefined) return usual;
-  return Math.min(usual, sessionDeadline(silentFrom, negotiatedTimeoutMs, marginMs / 10));
+  return Math.min(usual, sessionDeadline(silentFrom, timeoutMs, marginMs / 10));
 }

@@ -164,12 +164,12 @@ class PolledConnection {
   }
 
   /** @returns false if the session has already ended */
-  *resume({ sessionId, password, negotiatedTimeoutMs }: SessionState): Polling<boolean> {
+  *resume({ sessionId, password, safeTimeoutMs }: SessionState): Polling<boolean> {
     const request = {
       protocolVersion: 0,
       // Nothing is read on this connection, so a server that lags may serve it.
       lastZxidSeen: 0n,
-      timeOut: negotiatedTimeoutMs,
+      timeOut: safeTimeoutMs,
       sessionId,
       passwd: password,
       readOnly: false,

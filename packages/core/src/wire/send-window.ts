@@ -22,13 +22,13 @@ interface Write {
  * The window holds 1,000 requests, and as many bytes as the server last processed in one ping interval.
  */
 export class SendWindow {
-  readonly #session: Pick<SessionState, "negotiatedTimeoutMs">;
+  readonly #session: Pick<SessionState, "safeTimeoutMs">;
   readonly #writes: Write[] = [];
   #requests = 0;
   #bytes = 0;
   #maxBytes = minBytes;
 
-  constructor(session: Pick<SessionState, "negotiatedTimeoutMs">) {
+  constructor(session: Pick<SessionState, "safeTimeoutMs">) {
     this.#session = session;
   }
 
@@ -58,6 +58,6 @@ export class SendWindow {
     // The response time of a small backlog says nothing about the bandwidth.
     if (backlogBytes < minBytes / 2) return minBytes;
     const bytesPerMs = backlogBytes / Math.max(1, timers.performance.now() - sentAt);
-    return Math.max(minBytes, bytesPerMs * pingIntervalMs(this.#session.negotiatedTimeoutMs));
+    return Math.max(minBytes, bytesPerMs * pingIntervalMs(this.#session.safeTimeoutMs));
   }
 }

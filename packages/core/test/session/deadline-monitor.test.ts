@@ -80,6 +80,13 @@ describe("checkIfOverdue()", () => {
     expect(events).toEqual(["passed"]);
   });
 
+  it("keeps the deadline if a reconnect is granted a longer timeout than is safe", () => {
+    open();
+    const { validUntil } = monitor;
+    monitor.connected({ ...info, negotiatedTimeoutMs: 8_000, safeTimeoutMs: 800 });
+    expect(monitor.validUntil).toBe(validUntil);
+  });
+
   it.each([false, true])("accepts an unconfirmed session only if it is read-only (%s)", async (readOnly) => {
     const { session, events } = open();
     session.acknowledgedAt = undefined;

@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import { newSessionState, recordAcknowledgement } from "../../src/wire/session-state.ts";
 
 it("a response extends the deadline only if its request was sent before the deadline", () => {
-  const state = { ...newSessionState(), negotiatedTimeoutMs: 5_000, marginMs: 1_000, acknowledgedAt: 1_000 };
+  const state = { ...newSessionState(), safeTimeoutMs: 5_000, marginMs: 1_000, acknowledgedAt: 1_000 };
   const after = (sentAt: number): number => {
     recordAcknowledgement(state, sentAt, sentAt);
     return state.acknowledgedAt;
@@ -18,7 +18,7 @@ it("a response extends the deadline only if its request was sent before the dead
 });
 
 it("a silence is kept until the server has been responding again for long enough", () => {
-  const state = { ...newSessionState(), negotiatedTimeoutMs: 6_000, marginMs: 4_000, acknowledgedAt: 0 };
+  const state = { ...newSessionState(), safeTimeoutMs: 6_000, marginMs: 4_000, acknowledgedAt: 0 };
   const after = (sentAt: number, answeredAt = sentAt): readonly number[] => {
     recordAcknowledgement(state, sentAt, answeredAt);
     return state.silences.map(({ from }) => from);
