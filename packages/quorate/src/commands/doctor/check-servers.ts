@@ -2,6 +2,7 @@ import { X509Certificate } from "node:crypto";
 import { formatServer, netTransport, type TlsOptions } from "@quorate/core";
 import type { ServerQuery } from "@quorate/inspector/parts";
 import { quorumOf, reportOf, type ServerReport } from "@quorate/inspector/parts";
+import { findEnsembleConflict } from "../../cli/ensemble-conflict.ts";
 import { isoTime, parseHttpDate, wallClockMs } from "../../cli/time.ts";
 import { type Finding, ok, problem, warning } from "./findings.ts";
 
@@ -110,16 +111,9 @@ export function checkEnsemble(reports: readonly ServerReport[]): Finding[] {
         "start the missing servers; a majority of the voters must be running",
       ),
     );
-  const leaders = reports.filter(({ mode }) => mode === "leader" || mode === "standalone");
-  if (leaders.length > 1)
-    findings.push(
-      problem(
-        "quorum",
-        "more than one server is a leader or standalone",
-        "they belong to different ensembles, or one was paused; run doctor again, then check their zoo.cfg",
-      ),
-    );
-  const [leader] = leaders;
+  const conflict = findEnsembleConflict(reports);
+  if (conflict !== undefined) findings.push(problem("quorum", conflict.text, conflict.advice));
+  const leader = reports.find(({ mode }) => mode === "leader" || mode === "standalone");
   if (leader?.mode === "standalone")
     findings.push(warning("quorum", "a standalone server has no failover", "run 3 or 5 servers in production"));
   const { voters, syncedFollowers } = leader ?? {};

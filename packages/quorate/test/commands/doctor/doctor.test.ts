@@ -48,6 +48,9 @@ test("checkEnsemble() reports several leaders as a problem and mixed versions as
   expect(found(["leader", "3.8.0"], ["follower", "3.8.0"])).toEqual([]);
   expect(found(["leader", "3.8.0"], ["leader", "3.8.0"])).toEqual([several]);
   expect(found(["standalone", "3.8.0"], ["leader", "3.8.0"])).toContain(several);
+  expect(found(["standalone", "3.8.0"], ["follower", "3.8.0"])).toContain(
+    "problem: quorum: a standalone server is listed with an ensemble",
+  );
   expect(found(["leader", "3.8.0"], ["follower", "3.9.1"])).toEqual(["warning: versions: 3.8.0, 3.9.1"]);
 });
 
