@@ -9,7 +9,7 @@ import { eventually } from "../support/eventually.ts";
 import { kindsOf, seenBy } from "../support/recipes/kept-nodes.ts";
 import { contendersAt, queued } from "../support/recipes/lock-queue.ts";
 import { startEnsemble } from "../support/servers/ensembles.ts";
-import { homeOfRelease, type Release } from "../support/servers/releases.ts";
+import { homeOfRelease, type Release, releasesOf } from "../support/servers/releases.ts";
 
 const upgrades: readonly { from: Release; to: Release; systemProperties?: Record<string, boolean> }[] = [
   { from: "3.8", to: "3.9" },
@@ -28,11 +28,6 @@ async function upgrade(ensemble: ZooKeeperEnsemble, zookeeperHome: string, betwe
     await ensemble.ready();
     await between();
   }
-}
-
-async function versionsOf(ensemble: ZooKeeperEnsemble): Promise<readonly (string | undefined)[]> {
-  const responses = await Promise.all(ensemble.members.map(({ id }) => ensemble.fourLetter(id, "srvr")));
-  return responses.map((response) => /^Zookeeper version: (\d+\.\d+)\./.exec(response)?.[1]);
 }
 
 async function put(client: Client, path: string, n: number): Promise<void> {
@@ -59,7 +54,7 @@ describe.each(upgrades)("a rolling upgrade from $from to $to", ({ from, to, syst
         config: { maxSessionTimeout: sessionTimeoutMs },
         systemProperties,
       });
-      expect(await versionsOf(ensemble)).toEqual([from, from, from]);
+      expect(await releasesOf(ensemble)).toEqual([from, from, from]);
       await using observer = await connect(ensemble.connectString, { sessionTimeoutMs });
       await using client = await connect(ensemble.connectString, { sessionTimeoutMs });
       const { id } = client.session;
@@ -108,7 +103,7 @@ describe.each(upgrades)("a rolling upgrade from $from to $to", ({ from, to, syst
         await lease.transaction().set("/config", JSON.stringify({ n })).commit();
       });
 
-      expect(await versionsOf(ensemble)).toEqual([to, to, to]);
+      expect(await releasesOf(ensemble)).toEqual([to, to, to]);
       expect(client.session.id).toBe(id);
       expect(await seenBy(observer, registration.instance.path)).toEqual(registered);
       expect(new Set(kinds)).toEqual(new Set(["present"]));
