@@ -2,6 +2,7 @@ import type { Client } from "@quorate/core";
 import { Queue, type QueueItem } from "@quorate/sync";
 import { simulate } from "@quorate/testing/simulation";
 import { expect, test } from "vitest";
+import type { SimulatedWorld } from "../../../packages/testing/src/simulation/world.ts";
 import { setHardQuota } from "../../support/servers/hard-quota.ts";
 import { sleep } from "../../support/sleep.ts";
 import { connected, quick } from "../support/connected.ts";
@@ -58,6 +59,20 @@ test("at a hard quota the lease ends while the session lives, when its renewals 
     });
     await world.run("30s");
     expect(reason).toMatchObject({ code: "LEASE_LOST", reason: "deadline-passed" });
+  });
+});
+
+test("at a hard quota a renewal that follows the commit of ack() does not abort the item's signal", async () => {
+  await simulate({ seed: 1 }, async (world) => {
+    const zookeeper = world.ensemble({ ...quick, members: 1, enforceQuota: true });
+    const item = await (await fullQueue(await connected(zookeeper), ["job"])).take();
+    const { network, current } = world as SimulatedWorld;
+    network.link(zookeeper.member(1).host, current).delayMs = 50;
+    // The first renewal is due after 4 s. It gets its response while the commit reads the time of its create.
+    await sleep(3_990);
+    await item.ack({ with: (writes) => writes.create("/result-", "done", { mode: "persistent-sequential" }) });
+    await sleep(30_000);
+    expect(item.signal.reason).toBeUndefined();
   });
 });
 
