@@ -53,6 +53,16 @@ describe("the heartbeat", () => {
     await session.close();
   });
 
+  it("keeps the interval of the session's first timeout if a resume is granted a longer one", async () => {
+    const { session, events } = await connected();
+    server.timeOut = 100 * timeoutMs;
+    server.connection.peer.close();
+    while (events.all("connected").length < 2) await advance(1);
+    await advance(timeoutMs);
+    expect(pings()).toBe(6);
+    await session.close();
+  });
+
   it("does not ping a busy connection", async () => {
     const { session } = await connected();
     for (let count = 0; count < 20; count++) {
