@@ -42,7 +42,7 @@ test("every invariant in a folder's README quotes the title of a test in the fil
  * The hosts that documents may link to. .github/workflows/links.yml checks that the pages exist, because that needs a
  * network.
  */
-const expectedHosts = ["github.com", "standardschema.dev"];
+const expectedHosts = ["github.com", "standardschema.dev", "zookeeper.apache.org"];
 
 test("every external link uses https and an expected host", () => {
   const odd = documents()
