@@ -75,6 +75,22 @@ test("the handlers of one key get the lock in call order, and their tokens incre
     expect(holds.filter(({ token }, at) => token <= (holds[at - 1]?.token ?? 0n))).toEqual([]);
   }));
 
+test("the calls of one key get the lock in call order, although an ACL denies the other keys of their batch", () =>
+  withKeys(async ({ client }) => {
+    const readOnly = [{ perms: 1, id: { scheme: "world", id: "anyone" } }];
+    const isDenied = (key: string): boolean => keys.indexOf(key) % 2 === 0;
+    for (const key of keys.filter(isDenied)) await client.setAcl(key, readOnly);
+    const indexes = [0, 1, 2, 3];
+    const callsOf = async (key: string): Promise<unknown> => {
+      const order: number[] = [];
+      const calls = indexes.map((index) => outcomeOf(new Mutex(client, key).run(() => void order.push(index))));
+      const outcomes = await Promise.all(calls);
+      return isDenied(key) ? outcomes : order;
+    };
+    const expected = keys.map((key) => (isDenied(key) ? indexes.map(() => "NO_AUTH") : indexes));
+    expect(await Promise.all(keys.map(callsOf))).toEqual(expected);
+  }));
+
 test.for<[string, string, (scene: Scene, stop: AbortController) => unknown]>([
   ["close()", "CLOSED", ({ client }) => client.close()],
   ["an abort", "ABORTED", (_, stop) => stop.abort()],

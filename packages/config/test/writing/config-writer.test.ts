@@ -144,6 +144,14 @@ test("set() accepts a version that the connected server has not applied yet", ()
     await expect(config.set(3, { version })).resolves.toMatchObject({ value: 3, version: 2 });
   }));
 
+test("set() accepts the version of a new znode that the connected server does not have yet", () =>
+  withLaggingFollower({}, async ({ client, operator }) => {
+    const config = await ConfigWatcher.open(client, "/new", { default: 0 });
+    const { stat } = await operator.create("/new", "1");
+    expect(config.value).toBe(0);
+    await expect(config.set(2, { version: stat.version })).resolves.toMatchObject({ value: 2, version: 1 });
+  }));
+
 test("set() rejects a version number if the cached znode was recreated with that number", () =>
   withLaggingFollower({}, async ({ config, operator }) => {
     await recreate(operator);

@@ -1,8 +1,8 @@
-import type { WatchEventType } from "@quorate/protocol";
+import { ErrorCode, type WatchEventType } from "@quorate/protocol";
 import { beforeEach, describe, expect, it } from "vitest";
 import { stat } from "../../../../test/support/fake/stat.ts";
 import { ClosedError, InvalidArgumentError } from "../../src/errors/client-errors.ts";
-import { NoAuthError } from "../../src/errors/server-errors.ts";
+import { errorFromServer, NoAuthError } from "../../src/errors/server-errors.ts";
 import type { Watch, ZnodeEvent } from "../../src/watch/watch.ts";
 import { WatchHub } from "../../src/watch/watch-hub.ts";
 import { FakeLink, settle } from "./fake-link.ts";
@@ -379,6 +379,23 @@ describe("closing a watch", () => {
       "removeWatches /again any",
       "addWatch /again persistent",
     ]);
+  });
+
+  it("arms a confirmed watch again if a reconnect resends a removal of its path that timed out", async () => {
+    const earlier = hub.watch("/a");
+    await link.answer();
+    await earlier.close();
+    await link.answer(errorFromServer(ErrorCode.OPERATION_TIMEOUT));
+    const watch = hub.watch("/a");
+    const seen = collect(watch);
+    await link.answer();
+    expect(watch.current).toBe(true);
+    link.takeLog();
+    await reconnect();
+    expect([link.takeLog(), watch.current]).toEqual([["removeWatches /a any", "addWatch /a persistent"], false]);
+    await link.answer();
+    await link.answer();
+    expect([seen, watch.current]).toEqual([["resync /a"], true]);
   });
 
   it("resends removeWatches if the connection broke before the response", async () => {

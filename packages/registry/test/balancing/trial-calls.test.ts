@@ -82,6 +82,12 @@ async function callsToReturned(view: Service, load: Load): Promise<number> {
   return count;
 }
 
+test("pick() prefers a busy instance on trial to healthy ones with weight 0", () =>
+  afterEjection({ strategy: weighted(({ port }) => (port === 1 ? 1 : 0)) }, (view) => {
+    const ports = Array.from({ length: 20 }, () => view.pick()?.port);
+    expect(new Set(ports)).toEqual(new Set([1]));
+  }));
+
 describe.for<[string, () => Strategy]>([
   ["roundRobin()", roundRobin],
   ["random()", random],
