@@ -257,7 +257,7 @@ function healthyReply(operation: Operation): object {
     case "sync":
       return { path: operation.path };
     case "multi":
-      return { results: operation.operations.map(() => ({ op: "check" })) };
+      return { results: operation.operations.map(({ op, path }) => ({ op, path, stat: noStat })) };
     case "addWatch":
       return { err: 0 };
     default:
