@@ -29,8 +29,8 @@ const formats = {
   3: join(import.meta.dirname, "data/format-3"),
   4: join(import.meta.dirname, "data/format-4"),
   5: join(import.meta.dirname, "data/format-5"),
-  // cf9c2cb4, 7127e4f5, 7fbd7089, b69cc761, 56070fad, ce5fb9e2, 67186192, 4c77a616, 54f6fd0d, 61b68179 and
-  // a7eeb4b9 write this format.
+  // cf9c2cb4, 7127e4f5, 7fbd7089, b69cc761, 56070fad, ce5fb9e2, 67186192, 4c77a616, 54f6fd0d, 61b68179,
+  // a7eeb4b9 and e0e7384f write this format.
   6: join(import.meta.dirname, "data/format-6"),
 };
 let server: EmbeddedServer;
