@@ -30,5 +30,9 @@ test("help shows a default duration in the largest unit that needs no fraction",
     "90s",
     "2h",
   ]);
-  expect(defaults.map(({ name, typed }) => `${name} ${typed}`)).toContain("lock --kill-after 2s");
+});
+
+test("--kill-after defaults to 1s in every command that holds a lease", () => {
+  const shown = defaults.map(({ name, typed }) => `${name} ${typed}`).filter((line) => line.includes("--kill-after"));
+  expect(shown.sort()).toEqual(["lead", "lock", "queue work", "schedule"].map((name) => `${name} --kill-after 1s`));
 });
