@@ -87,13 +87,11 @@ test("doctor reports a real ensemble as healthy", async () => {
     });
     expect(findings.filter(({ verdict }) => verdict === "problem")).toEqual([]);
     expect(healthy).toBe(true);
-    expect(findings.find(({ check }) => check === "partition")?.found).toMatch(/overlap for up to .* 3 of 3 servers/);
     expect(new Set(findings.map(({ check }) => check))).toEqual(
       new Set([
         ...connectString.split(",").map((one) => `server ${one}`),
         "quorum",
         "session",
-        "partition",
         "identity",
         "reads",
         "writes",

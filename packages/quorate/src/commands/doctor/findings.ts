@@ -10,8 +10,8 @@ export function ok(check: string, found: string): Finding {
   return { check, verdict: "ok", found };
 }
 
-export function note(check: string, found: string, advice?: string): Finding {
-  return { check, verdict: "note", found, advice };
+export function note(check: string, found: string): Finding {
+  return { check, verdict: "note", found };
 }
 
 export function warning(check: string, found: string, advice: string): Finding {

@@ -1,4 +1,3 @@
-import type { ServerQuery } from "@quorate/inspector/parts";
 import type { Command } from "commander";
 import { serverCommand, setAction } from "../../cli/command.ts";
 import {
@@ -30,7 +29,7 @@ export function doctor(): Command {
       name: "doctor",
       summary: "Diagnose connection, ensemble and data problems",
       details:
-        "Checks each server's DNS name, port and TLS, the quorum, credentials, the session timeout, for how long holders can overlap in a partition, read and write latency, clock skew, orphaned contenders and oversized znodes. Creates and deletes one ephemeral znode. Exits with status 1 if it finds a problem; warnings do not affect the status.",
+        "Checks each server's DNS name, port and TLS, the quorum, credentials, the session timeout, read and write latency, clock skew, orphaned contenders and oversized znodes. Creates and deletes one ephemeral znode. Exits with status 1 if it finds a problem; warnings do not affect the status.",
       examples: [
         ["doctor --connect zk1:2181,zk2:2181,zk3:2181", "run all checks"],
         ["doctor --path /locks --max-nodes 100000", "check one subtree of a large tree"],
@@ -66,7 +65,7 @@ async function examine(run: Run, options: Options): Promise<Finding[]> {
   const servers = await resolveServers(options.connect);
   const queries = servers.map((server) => ({ server, tls, timeoutMs: options.timeout, signal }));
   const findings = await out.progress("querying the servers", checkServers(queries));
-  findings.push(...(await examineSession(run, options, queries)));
+  findings.push(...(await examineSession(run, options)));
   // The remaining checks need a session.
   if (findings.some(({ check, verdict }) => check === "session" && verdict === "problem")) return findings;
   const { clockFindings, measureClock } = await import("./check-clocks.ts");
@@ -75,20 +74,17 @@ async function examine(run: Run, options: Options): Promise<Finding[]> {
   return [...findings, ...clockFindings(await out.progress("comparing clocks", measuring))];
 }
 
-async function examineSession(run: Run, options: Options, queries: readonly ServerQuery[]): Promise<Finding[]> {
+async function examineSession(run: Run, options: Options): Promise<Finding[]> {
   const { out, signal } = run;
   const { checkSession } = await import("./check-session.ts");
-  const { checkPartition } = await import("./check-partition.ts");
   const { checkTree } = await import("./check-tree.ts");
   const { path: root, maxNodes, large: largeBytes } = options;
   try {
     return await withClient(run, options, async (client) => {
       const checking = checkSession(client, options.sessionTimeout ?? defaultSessionTimeoutMs, signal);
       const session = await out.progress("measuring latency", checking);
-      const settings = { timeoutMs: client.session.negotiatedTimeoutMs, requestedMarginMs: options.sessionMargin };
-      const partition = await out.progress("reading the servers' settings", checkPartition(queries, settings));
       const tree = await out.progress("checking the tree", checkTree(client, { root, maxNodes, largeBytes, signal }));
-      return [...session, partition, ...tree];
+      return [...session, ...tree];
     });
   } catch (error) {
     signal.throwIfAborted();

@@ -78,19 +78,14 @@ test.skipIf(!hasIPv6)("doctor checks a server at an IPv6 address and prints it i
   expect(stdout).toMatch(/^ok +clocks +1 of the servers/m);
 });
 
-test("doctor prints a possible overlap and an unmeasured clock as notes, which are ok in JSON", async () => {
+test("doctor prints an unmeasured clock as a note, which is ok in JSON", async () => {
   await using server = await EmbeddedServer.start();
   await using closedPort = await refusingPort();
-  // The settings of an ensemble, and a list of connections without the doctor's own.
-  const responses = new Map([
-    ["conf", "tickTime=2000\nsyncLimit=5\n"],
-    ["cons", "\n"],
-  ]);
   await using proxy = createServer((socket) => {
     socket.on("error", () => {});
     socket.once("data", (first) => {
-      const response = responses.get(String(first).trim());
-      if (response !== undefined) return void socket.end(response);
+      // A list of connections without the doctor's own.
+      if (String(first).trim() === "cons") return void socket.end("\n");
       const upstream = createConnection(server.port, "127.0.0.1").on("error", () => socket.destroy());
       upstream.write(first);
       socket.pipe(upstream).pipe(socket);
@@ -102,12 +97,10 @@ test("doctor prints a possible overlap and an unmeasured clock as notes, which a
 
   const { status, stdout } = await call(doctor, server);
   expect(status).toBe(0);
-  expect(stdout).toMatch(/^note +partition +holders can overlap .*\n +fence their writes/m);
   expect(stdout).toMatch(/^note +clocks +not measured/m);
   expect(JSON.parse((await call([...doctor, "--json"], server)).stdout)).toEqual({
     healthy: true,
     findings: expect.arrayContaining([
-      { check: "partition", verdict: "ok", found: expect.stringContaining("can overlap"), advice: expect.any(String) },
       { check: "clocks", verdict: "ok", found: expect.stringContaining("not measured") },
     ]),
   });
