@@ -20,8 +20,7 @@ spec:
                 - lock
                 - /locks/report
                 - --try
-                - --session-timeout=30s
-                - --session-margin=19s # 17 s for a partition, and 2 s for the job to stop
+                - --session-timeout=20s
                 - --kill-after=2s
                 - --
               args: [sh, -c, "echo report with fencing token $QUORATE_FENCING_TOKEN; sleep 15"] # your job

@@ -61,7 +61,7 @@ spec:
               value: server.1=zk-1:2888:3888;2181 server.2=zk-2:2888:3888;2181 server.3=zk-3:2888:3888;2181
             - name: ZOO_CFG_EXTRA # under a name such as zk-1.default, a server would try to bind its Service's address
               value: quorumListenOnAllIPs=true fastleader.maxNotificationInterval=1000
-            # The clients' session margins depend on these two.
+            # The clients' session timeout depends on these two.
             - { name: ZOO_TICK_TIME, value: "2000" }
             - { name: ZOO_SYNC_LIMIT, value: "5" }
             - { name: ZOO_INIT_LIMIT, value: "10" }

@@ -17,12 +17,6 @@ const ensemble = specOf("StatefulSet", "zk");
 const setting = (name: string): string =>
   ensemble.template.spec.containers[0].env.find((variable: { name: string }) => variable.name === name).value;
 
-function expectPartitionSafe(timeoutMs: number, marginMs: number): void {
-  const tickMs = Number(setting("ZOO_TICK_TIME"));
-  expect(timeoutMs, "the servers grant at most 20 ticks").toBeLessThanOrEqual(20 * tickMs);
-  expect(marginMs).toBeGreaterThanOrEqual((Number(setting("ZOO_SYNC_LIMIT")) + 1) * tickMs + timeoutMs / 6);
-}
-
 test("each ZooKeeper pod has a Service, which the member list and the connect string name", () => {
   const ids = Array.from({ length: ensemble.replicas }, (_, index) => index + ensemble.ordinals.start);
   expect(setting("ZOO_SERVERS").split(" ")).toEqual(ids.map((id) => `server.${id}=zk-${id}:2888:3888;2181`));
@@ -38,14 +32,27 @@ test("each ZooKeeper pod has a Service, which the member list and the connect st
   }
 });
 
-test("the service's session margin covers a partition between the servers", () => {
-  expectPartitionSafe(sessionOptions.sessionTimeoutMs, sessionOptions.sessionMarginMs);
+test("the service's leases outlast the time that the servers need to notice a silent leader", () => {
+  const tickMs = Number(setting("ZOO_TICK_TIME"));
+  const { sessionTimeoutMs } = sessionOptions;
+  expect(sessionOptions, "the default margin applies").toEqual({ sessionTimeoutMs });
+  expect(sessionTimeoutMs, "the servers grant at most 20 ticks").toBeLessThanOrEqual(20 * tickMs);
+  const [marginMs, heartbeatMs] = [sessionTimeoutMs / 4, sessionTimeoutMs / 6];
+  expect(sessionTimeoutMs - marginMs - heartbeatMs).toBeGreaterThan(Number(setting("ZOO_SYNC_LIMIT")) * tickMs);
 });
 
-test("the CronJob's session margin covers a partition and the job's time to stop", () => {
-  const command = specOf("CronJob", "report").jobTemplate.spec.template.spec.containers[0].command.join(" ");
-  const msOf = (flag: string): number => 1_000 * Number(new RegExp(`--${flag}=(\\d+)s`).exec(command)?.[1]);
-  expectPartitionSafe(msOf("session-timeout"), msOf("session-margin") - msOf("kill-after"));
+test("the CronJob has the service's session timeout and the default margin", () => {
+  const command: string[] = specOf("CronJob", "report").jobTemplate.spec.template.spec.containers[0].command;
+  expect(command.filter((word) => word.startsWith("--session-"))).toEqual([
+    `--session-timeout=${sessionOptions.sessionTimeoutMs / 1_000}s`,
+  ]);
+});
+
+test("the servers of the StatefulSet and of Compose purge their old transaction logs", () => {
+  const { services } = parse(readFileSync("examples/compose/compose.yaml", "utf8"), { merge: true });
+  const name = "ZOO_AUTOPURGE_PURGEINTERVAL";
+  const hours = [setting(name), ...["zk1", "zk2", "zk3"].map((server) => services[server].environment[name])];
+  for (const interval of hours) expect(Number(interval)).toBeGreaterThan(0);
 });
 
 test("service.md shows the probes of the Deployment", () => {
