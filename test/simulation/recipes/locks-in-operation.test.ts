@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { type Client, type Lease, QuorateError } from "@quorate/core";
 import { LeaderLatch } from "@quorate/leader";
 import { MultiLock, Mutex, ReadWriteLock, Semaphore } from "@quorate/lock";
-import { exclusive } from "../support/connected.ts";
+import { shortSession } from "../support/connected.ts";
 import { type Deployment, destructive, operationsScenario, reaping } from "../support/deployment.ts";
 import type { Hold } from "../support/holds.ts";
 import { leavesBehind } from "../support/left-behind.ts";
@@ -207,7 +207,7 @@ operationsScenario(
         await Promise.all(Array.from({ length: 50 }, hold));
         served.add(name);
       };
-      deployment.process(name, main, { ...exclusive, maxRequestBytes: name === "a" ? 2_048 : 8_192 });
+      deployment.process(name, main, { ...shortSession, maxRequestBytes: name === "a" ? 2_048 : 8_192 });
     }
     await deployment.storm(["deletes"], { count: 4 });
     await eventually(world, () => assert.equal(served.size, 2, "a call is stuck"));

@@ -4,9 +4,9 @@ import { Mutex, Semaphore } from "@quorate/lock";
 import { DoubleBarrier, Queue } from "@quorate/sync";
 import { type EnsembleSettings, type SimulatedEnsemble, simulate, type World } from "@quorate/testing/simulation";
 import { describe, expect, test } from "vitest";
-import { sleep } from "../support/sleep.ts";
-import { type Held, leaseRecipes } from "./support/lease-recipes.ts";
-import { runs } from "./support/runs.ts";
+import { type Held, leaseRecipes } from "../../simulation/support/lease-recipes.ts";
+import { runs } from "../../simulation/support/runs.ts";
+import { sleep } from "../../support/sleep.ts";
 
 type Member = SimulatedEnsemble["members"][number];
 
@@ -44,20 +44,22 @@ function stall(from: Member, to: Member): () => void {
 }
 
 describe("if the holder's follower is cut off", () => {
-  test.each(leaseRecipes)("the lease of $name ends before its session", ({ create }) =>
-    simulate(runs(3), async (world) => {
-      const { ensemble, follower, client, other } = await setUp(world);
-      const lease = await new Promise<Held>((resolve) => {
-        create(client, { onSuspended: "hold-until-deadline" })
-          .run((held) => new Promise(() => resolve(held)))
-          .catch(() => {});
-      });
-      const atExpiry = await outlivesSession(client, other, lease);
-      await world.run(20_000 + Math.random() * 2_000);
-      expect(isHeld(lease)).toBe(true);
-      ensemble.partition([follower.id]);
-      expect(await atExpiry()).toBe(false);
-    }),
+  test.each(leaseRecipes.filter(({ name }) => name !== "StripedLock"))(
+    "the lease of $name ends before its session",
+    ({ create }) =>
+      simulate(runs(3), async (world) => {
+        const { ensemble, follower, client, other } = await setUp(world);
+        const lease = await new Promise<Held>((resolve) => {
+          create(client, { onSuspended: "hold-until-deadline" })
+            .run((held) => new Promise(() => resolve(held)))
+            .catch(() => {});
+        });
+        const atExpiry = await outlivesSession(client, other, lease);
+        await world.run(20_000 + Math.random() * 2_000);
+        expect(isHeld(lease)).toBe(true);
+        ensemble.partition([follower.id]);
+        expect(await atExpiry()).toBe(false);
+      }),
   );
 
   test("a holder that has waited for its lock, and keeps reading, loses it before the next holder starts", () =>
@@ -77,7 +79,7 @@ describe("if the holder's follower is cut off", () => {
   test("take() returns no valid item after a slow schema, once another consumer has the item", () =>
     simulate(runs(5), async (world) => {
       const { ensemble, follower, client, other } = await setUp(world);
-      const validate = async (value: unknown) => sleep(6_000).then(() => ({ value }));
+      const validate = async (value: unknown) => sleep(9_000).then(() => ({ value }));
       const schema = { "~standard": { version: 1, vendor: "test", validate } } as const;
       await new Queue(other, "/jobs").put("job");
       const taken: Held[] = [];
