@@ -1,3 +1,4 @@
+import { dirname } from "node:path";
 import type { Client } from "@quorate/core";
 import { eventually } from "../../support/eventually.ts";
 import type { Servers } from "../../support/servers/servers.ts";
@@ -67,4 +68,11 @@ export async function treeAt(observer: Client, path: string): Promise<ReadonlyMa
   };
   await visit(path);
   return tree;
+}
+
+/** A directory of a member's zoo.cfg. The server reports it with `version-2` appended. */
+export async function directoryOf(ensemble: Servers, id: number, key: "dataDir" | "dataLogDir"): Promise<string> {
+  const reported = new RegExp(`^${key}=(.+)$`, "m").exec(await ensemble.fourLetter(id, "conf"))?.[1];
+  if (reported === undefined) throw new Error(`the conf of member ${id} has no ${key}`);
+  return dirname(reported);
 }
