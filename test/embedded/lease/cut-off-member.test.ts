@@ -170,6 +170,60 @@ test("a holder that keeps writing loses its lock first if its follower's link st
     expect(isHeld(lease)).toBe(false);
   }));
 
+test("a write at the end of a stall does not extend the deadline beyond the stall's first write", () =>
+  simulate(runs(10), async (world) => {
+    const { leader, follower, client } = await setUp(world);
+    const lease = await new Mutex(client, "/lock").acquire();
+    const endStall = stall(leader, follower);
+    const firstAt = performance.now();
+    const first = client.set("/", null);
+    await world.run(900);
+    const last = client.set("/", null);
+    await world.run(10);
+    endStall();
+    await Promise.all([first, last]);
+    expect(lease.validUntil - firstAt).toBeLessThan(7_600);
+  }));
+
+test("an idle holder keeps its lock while every commit takes 4 s", () =>
+  simulate(runs(3), async (world) => {
+    const { leader, follower, client } = await setUp(world);
+    const lease = await new Mutex(client, "/lock").acquire();
+    const send = follower.send.bind(follower);
+    const startedAt = world.now;
+    follower.send = (peer, deliver) => {
+      const delayMs = peer === leader ? Math.min(4_000, (world.now - startedAt) / 10) : 0;
+      setTimeout(() => send(peer, deliver), delayMs);
+    };
+    await world.run("2m");
+    expect(isHeld(lease)).toBe(true);
+  }));
+
+test("enter() of a double barrier rejects if its client closes while it confirms the session", () =>
+  simulate(runs(1), async (world) => {
+    const { leader, follower, client, other } = await setUp(world);
+    const entering = new DoubleBarrier(client, "/barrier", { members: 2 }).enter().catch((error: unknown) => error);
+    await world.run("20s");
+    stall(follower, leader);
+    await new DoubleBarrier(other, "/barrier", { members: 2 }).enter();
+    await world.run("1s");
+    await client.close();
+    expect(await entering).toMatchObject({ code: "CLOSED" });
+  }));
+
+test("a handover after a long wait confirms the session with a heartbeat, which leaves no failure in an audit log", () =>
+  simulate(runs(1), async (world) => {
+    const { ensemble, client, other } = await setUp(world);
+    const first = await new Mutex(other, "/lock").acquire();
+    const waiting = new Mutex(client, "/lock").acquire();
+    await world.run("20s");
+    await first.release();
+    let otherThanHeartbeats = 0;
+    ensemble.onCommit(() => void otherThanHeartbeats++);
+    expect((await waiting).validUntil - performance.now()).toBeGreaterThan(7_000);
+    expect(otherThanHeartbeats).toBe(0);
+  }));
+
 test("a holder that keeps writing keeps its lock through repeated stalls of its follower's link", () =>
   simulate(runs(3), async (world) => {
     const { leader, follower, client } = await setUp(world);
