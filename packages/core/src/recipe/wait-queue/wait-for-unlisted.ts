@@ -1,0 +1,41 @@
+import { pause } from "../../async/abort.ts";
+import type { TimeoutExtension } from "../../async/timeout-extension.ts";
+import { deleteOwnNode } from "../cleanup.ts";
+import { countContenders } from "./own-contenders.ts";
+import type { PositionTracker } from "./position-tracker.ts";
+import { unlistedPollMs } from "./unlisted.ts";
+import type { Position, QueuedNode } from "./wait-queue.ts";
+
+/**
+ * An unlisted znode may not be a contender, and may stay forever. A contender that waits for it therefore joins the queue
+ * again from time to time, so that those on other servers get their turn.
+ */
+const pollsBeforeGivingWay = 10;
+
+/**
+ * Polls while the server omits a znode that may block `node`.
+ *
+ * @returns any position but "unconfirmed". It is "missing" if the contender has given way.
+ * @throws ServerError; the error that ended the session; the signal's reason
+ */
+export async function waitForUnlisted(
+  { session, queue, path, name }: QueuedNode,
+  tracker: PositionTracker,
+  signal: AbortSignal | undefined,
+  { extension, givesWay }: { readonly extension: TimeoutExtension | undefined; readonly givesWay: boolean },
+): Promise<Position> {
+  // No handover is in flight, so there is nothing to extend the timeout for.
+  extension?.throwIfStarted();
+  if (extension !== undefined) extension.isEnabled = false;
+  for (let polls = 1; ; polls++) {
+    await pause(unlistedPollMs, signal, session.signal);
+    signal?.throwIfAborted();
+    const position = await tracker.locate(name);
+    if (position.kind !== "unconfirmed") return position;
+    // The session's later calls would overtake a contender that gives way.
+    if (givesWay && polls >= pollsBeforeGivingWay && countContenders(session, queue) <= 1) {
+      await deleteOwnNode(session, path);
+      return { kind: "missing" };
+    }
+  }
+}
