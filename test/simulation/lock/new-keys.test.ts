@@ -13,7 +13,8 @@ describe.for(["3.8.0", "3.9.6"])("on ZooKeeper %s", (version) => {
     { replicas: 1, inFlight: 1, returnsEvery: Number.POSITIVE_INFINITY, maxCommits: 2.05 },
     { replicas: 1, inFlight: 32, returnsEvery: Number.POSITIVE_INFINITY, maxCommits: 0.3 },
     { replicas: 3, inFlight: 16, returnsEvery: 1_000, maxCommits: 0.7 },
-    { replicas: 3, inFlight: 16, returnsEvery: 20, maxCommits: 1.3 },
+    // A key that returns from another replica costs a rejected transaction, which checks its listing.
+    { replicas: 3, inFlight: 16, returnsEvery: 20, maxCommits: 1.5 },
   ])("a lock for a new key costs few commits: %o", ({ replicas, inFlight, returnsEvery, maxCommits }) =>
     simulate(runs(1), async (world) => {
       const { connectString } = world.ensemble({ members: 1, version });
