@@ -1,4 +1,5 @@
 import { Console } from "node:console";
+import { inspect } from "node:util";
 import { expect, it, vi } from "vitest";
 import { rateLimitedLogger } from "../../src/diagnostics/default-logger.ts";
 import { type Logger, safeLogger, silentLogger } from "../../src/diagnostics/logger.ts";
@@ -53,4 +54,25 @@ it("pino receives a plain object that is passed as the message unchanged", () =>
   const pino = { ...silentLogger, warn: vi.fn(), [Symbol.for("pino.serializers")]: {} };
   resolveLogger(pino).warn({ orderId: 7 } as never);
   expect(pino.warn).toHaveBeenCalledWith({}, { orderId: 7 });
+});
+
+const httpError = (): Error =>
+  Object.assign(new Error("status 500"), { code: "BAD_RESPONSE", config: { authorization: "Bearer secret" } });
+
+it.for<[string, (error: Error) => object]>([
+  ["details.error", (error) => ({ error })],
+  ["details.cause", (error) => ({ cause: error })],
+  ["details.reason", (error) => ({ reason: error })],
+  ["place of the details", (error) => error],
+  ["a cause", (cause) => ({ error: new Error("failed", { cause }) })],
+  ["an AggregateError", (error) => ({ error: new AggregateError([error]) })],
+])("a logger gets an error in %s without the objects in its fields", ([, detailsOf]) => {
+  const warn = vi.fn();
+  const error = httpError();
+  resolveLogger({ ...silentLogger, warn }).warn("the check failed", detailsOf(error));
+  const logged = inspect(warn.mock.calls, { depth: null });
+  expect(logged).toContain("status 500");
+  expect(logged).toContain("BAD_RESPONSE");
+  expect(logged).not.toContain("secret");
+  expect(error).toHaveProperty("config");
 });
