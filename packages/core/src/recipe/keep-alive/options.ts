@@ -112,3 +112,9 @@ export type NodeState =
  * - `refused`: the server rejected the create. The client retries.
  */
 export type AbsenceReason = "starting" | "session-lost" | "deleted" | "occupied" | "unhealthy" | "refused";
+
+/** Whether `keep()` resolves in this state. */
+export function isStarted(state: NodeState): boolean {
+  if (state.kind !== "absent") return state.kind === "present";
+  return state.reason === "unhealthy" && state.error === undefined;
+}

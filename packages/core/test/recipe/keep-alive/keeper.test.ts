@@ -306,3 +306,41 @@ describe("EphemeralNode in ttl mode", () => {
     expect(touches()).toBe(0);
   });
 });
+
+describe("the result of a health check", () => {
+  it.for([[0], [null], [""], [Number.NaN]])("makes keep() reject if the first check returns %o", async ([result]) => {
+    const failure = rejection(EphemeralNode.keep(client, "/n", "1", { healthCheck: () => result as never }));
+    expect(await served(failure)).toMatchObject({
+      code: "INVALID_ARGUMENT",
+      message: expect.stringContaining("return true or nothing to pass"),
+    });
+    expect(tree().children("/")).not.toContain("n");
+  });
+
+  it("leaves the node absent if the first check returns a Response that is not ok", async () => {
+    const node = await kept("1", { healthCheck: () => new Response(null, { status: 503 }) });
+    expect(reasonOf(node)).toBe("unhealthy");
+    expect(tree().children("/")).not.toContain("n");
+  });
+
+  it.for([[0], [null], [{ ok: false }]])("removes the znode while a later check returns %o", async ([failed]) => {
+    let result: unknown = { ok: true };
+    const node = await kept("1", { healthCheck: () => result as never });
+    result = failed;
+    await vi.advanceTimersByTimeAsync(5_000);
+    await driver.session.serve();
+    expect(tree().children("/")).not.toContain("n");
+    result = true;
+    await vi.advanceTimersByTimeAsync(5_000);
+    await driver.session.serve();
+    expect(reasonOf(node)).toBe("present");
+  });
+});
+
+describe("keep() of a znode that its session has left", () => {
+  it("resolves only when the znode has the new data", async () => {
+    await (await kept("old")).leave();
+    const dataOnResolve = EphemeralNode.keep(client, "/n", "new").then(() => tree().data("/n"));
+    expect(await served(dataOnResolve)).toBe("new");
+  });
+});
