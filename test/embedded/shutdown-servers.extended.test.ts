@@ -154,6 +154,23 @@ describe("shutdown()", () => {
     expect([calls, logs]).toEqual([["preClose connected", "onClose connected"], []]);
   });
 
+  test("runs the onClose hooks of Fastify once although a WebSocket stays open", async () => {
+    const calls: string[] = [];
+    const app = fastify().addHook("onClose", async () => void calls.push(`onClose ${client.state}`));
+    await app.listen({ host, port: 0 });
+    const upgraded = once(app.server, "upgrade");
+    const caller = createConnection((app.server.address() as AddressInfo).port, host);
+    onTestFinished(() => void caller.destroy());
+    caller.write("GET / HTTP/1.1\r\nHost: a\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n");
+    const [, socket] = await upgraded;
+    const closed = once(app.server, "close").then(() => calls.push("close event"));
+    await client.shutdown({ httpServers: [app], minDurationMs: 0, timeoutMs: 4_000 });
+    expect(calls).toEqual(["onClose connected"]);
+    socket.destroy();
+    await closed;
+    expect(calls).toEqual(["onClose connected", "close event"]);
+  });
+
   test("accepts servers that never listened or are already closed", async () => {
     const { server } = await listening(http.createServer().listen(0, host));
     await once(server.close(), "close");

@@ -48,6 +48,29 @@ describe("members()", () => {
     expect(await served(members)).toEqual([]);
   });
 
+  it("lists again if a member is replaced after the listing", async () => {
+    tree.create("/g/old");
+    const members = group.members();
+    await opened.driver.session.serve(2);
+    tree.create("/g/new");
+    tree.delete("/g/old");
+    expect(await served(members)).toMatchObject([{ id: "new" }]);
+  });
+
+  it("lists at most three times, and reads a remaining member once", async () => {
+    const { session } = opened.driver;
+    for (const id of ["stays", "0"]) tree.create(`/g/${id}`);
+    const members = group.members();
+    for (const [id, requests] of [2, 3, 2].entries()) {
+      await session.serve(requests);
+      tree.create(`/g/${id + 1}`);
+      tree.delete(`/g/${id}`);
+    }
+    expect(await served(members)).toMatchObject([{ id: "stays" }]);
+    expect(session.log.filter((request) => request === "getChildren /g")).toHaveLength(3);
+    expect(session.log.filter((request) => request === "getData /g/stays")).toHaveLength(1);
+  });
+
   it("returns no members if the group's znode is missing", async () => {
     tree.delete("/g");
     expect(await served(group.members())).toEqual([]);
