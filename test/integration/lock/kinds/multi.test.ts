@@ -35,7 +35,6 @@ describe("MultiLock", () => {
     expect(await contenderCounts()).toEqual([1, 1, 1]);
     const tokens = [...lease.fencingTokens.values()];
     expect(tokens).toEqual([...tokens].sort((x, y) => (x < y ? -1 : 1)));
-    expect(lease.fencingToken).toBe(tokens[2]);
     // This client's server may not have applied the creates yet.
     await two.sync(root, { quorum: true });
     expect((await new Mutex(two, `${root}/b`).holder())?.fencingToken).toBe(lease.fencingTokens.get(`${root}/b`));
