@@ -2,6 +2,7 @@
  * Every promise and timer keeps the asynchronous context in which it was created. If a context refers to a promise, for
  * example through a lease, a job that starts its own next run can therefore retain all its former runs.
  */
+
 import { AsyncResource } from "node:async_hooks";
 import { once } from "node:events";
 import { Module } from "@nestjs/common";
@@ -16,6 +17,7 @@ import { EmbeddedServer } from "@quorate/testing";
 import { beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import { findContender } from "../../packages/core/src/recipe/wait-queue/own-contenders.ts";
 import { Exported } from "../../packages/otel/test/support/exported.ts";
+import { type LockOfAnyKind } from "../support/any-lease.ts";
 import { countRetained } from "../support/process/count-retained.ts";
 
 const runCount = 20;
@@ -57,7 +59,7 @@ async function retainedBy(run: Run, start: "after" | "during" = "after"): Promis
 }
 
 describe.for([{}, { runTimeoutMs: 600_000 }])("a job that starts its next run, with %o,", (options) => {
-  const locks: Record<string, () => Pick<Mutex, "run">> = {
+  const locks: Record<string, () => Pick<LockOfAnyKind, "run">> = {
     "a mutex": () => new Mutex(client, "/lock"),
     "a reentrant mutex": () => new Mutex(client, "/lock", { reentrant: true }),
     "a reentrant mutex with handOffs": () => new Mutex(client, "/lock", { reentrant: true, handOffs: 2 }),

@@ -2,6 +2,7 @@ import type { Client, Lease } from "@quorate/core";
 import { LeaderLatch } from "@quorate/leader";
 import { MultiLock, Mutex, ReadWriteLock, Semaphore, StripedLock } from "@quorate/lock";
 import { beforeEach, describe, expect, test, vi } from "vitest";
+import { type AnyLease } from "../support/any-lease.ts";
 import { eventually } from "../support/eventually.ts";
 import { captureWarnings } from "../support/process/process-warnings.ts";
 import { identities } from "./support/identities.ts";
@@ -15,7 +16,7 @@ beforeEach(() => {
 interface Recipe {
   /** Directories below the test's path that all identities need access to. */
   readonly directories?: readonly string[];
-  acquire(client: Client, path: string): Promise<Lease>;
+  acquire(client: Client, path: string): Promise<AnyLease>;
 }
 
 const term = async (client: Client, path: string): Promise<Lease> => {
@@ -53,7 +54,7 @@ describe.each(Object.entries(recipes))("%s", (_, { directories = [], acquire }) 
     const carol = await scene.as("carol");
     let lease = await acquire(alice, path);
     const order: string[] = [];
-    const waiting = new Map<string, Promise<Lease>>();
+    const waiting = new Map<string, Promise<AnyLease>>();
     for (const [name, client] of [
       ["bob", bob],
       ["carol", carol],

@@ -1,4 +1,5 @@
 /** A getter that reads the deadline gives up a session that an unread response would have saved. Only those that say so may. */
+
 import { ConfigTree, ConfigWatcher } from "@quorate/config";
 import { type Client, connect, type Lease } from "@quorate/core";
 import { LeaderLatch } from "@quorate/leader";
@@ -20,6 +21,7 @@ import {
 } from "@quorate/sync";
 import { simulate } from "@quorate/testing/simulation";
 import { expect, test } from "vitest";
+import { type AnyLease } from "../support/any-lease.ts";
 import { sleep } from "../support/sleep.ts";
 import { injectStall } from "./support/stall.ts";
 
@@ -34,7 +36,7 @@ function running<Recipe>(
   });
 }
 
-const locked = async (recipe: { acquire(): Promise<Lease> }) => ({ recipe, lease: await recipe.acquire() });
+const locked = async (recipe: { acquire(): Promise<AnyLease> }) => ({ recipe, lease: await recipe.acquire() });
 const instance = { address: "192.0.2.1", port: 80 };
 
 /** Each recipe in use, with the objects that it returns. */

@@ -12,13 +12,13 @@ const exempt = {
   sendsNoRequest: [
     /^(decode\w+|contenderOf|runAsOwner|pendingLimit|codecNamed|entryWithEnabled|countRemovedItems|jobIdOf|parseItemName|firstPendingRun|nextRuns|runCoordinator)$/,
     /^(leastLoaded|random|roundRobin|sticky|weighted|resolve|dubboWeight|reportedInstance)$/,
-    /\.(on|off|states|assertHeld|transaction)$/,
+    /\.(on|off|states|assertHeld|toJSON|transaction)$/,
     /^(Schedule\.next|Service\.(pick|report|run|resolve))$/,
   ],
   isNotPublic: [
     /^(instanceReader|ServiceRegistry\.hasDiscovered)$/,
     /^(Mutex|MultiLock|Semaphore)\.(take|tryTake)$/,
-    /^((Dubbo)?Registration\.open|LeasedItem\.(deliver|deadLetterInvalid|failedCall|holdOf|isDeclined|leaseOf|timeOut))$/,
+    /^((Dubbo)?Registration\.open|LeasedItem\.(abortWhileHeld|deliver|deadLetterInvalid|failedCall|holdOf|isDeclined|leaseOf|timeOut))$/,
   ],
   isReExportedFromCore: [/^Client\./],
   isDeprecatedAndOnlyDelegates: [/^(StripedLock\.\w+|FailedItems\.putBack|LeasedItem\.setAside)$/],

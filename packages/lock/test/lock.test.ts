@@ -1,4 +1,5 @@
 import { describe, expect, it, onTestFinished, vi } from "vitest";
+import { type LockOfAnyKind, lastToken } from "../../../test/support/any-lease.ts";
 import { rejection } from "../../../test/support/fake/turns.ts";
 import type { ZnodeTree } from "../../../test/support/fake/znode-tree.ts";
 import { type Lock, MultiLock, Mutex, ReadWriteLock, Semaphore } from "../src/index.ts";
@@ -66,7 +67,7 @@ it.each<[call: string, op: string, message: string, call: () => unknown]>([
   expect(a.session.log).toEqual([]);
 });
 
-describe.each<[kind: string, subject: string, lockOf: (contender: Contender) => Lock]>([
+describe.each<[kind: string, subject: string, lockOf: (contender: Contender) => LockOfAnyKind]>([
   ["lock", "lock", ({ client }) => new MultiLock(client, ["/l"])],
   [
     "read-lock",
@@ -82,7 +83,8 @@ describe.each<[kind: string, subject: string, lockOf: (contender: Contender) => 
     expect(await outcomeOf(a, lockOf(a).tryAcquire())).toBeUndefined();
     expect(tree.paths).toEqual(paths);
     await released(b, lease);
-    expect((await outcomeOf(a, lockOf(a).tryAcquire()))?.fencingToken).toBeGreaterThan(lease.fencingToken);
+    const next = await outcomeOf(a, lockOf(a).tryAcquire());
+    expect(next && lastToken(next)).toBeGreaterThan(lastToken(lease));
   });
 
   it("tryAcquire() sends nothing after the reconnect if it timed out while disconnected", async () => {

@@ -12,6 +12,7 @@ import { Shards, watchOwnership } from "@quorate/shards";
 import { Barrier, CountDownLatch, DoubleBarrier, IdGenerator, Queue, SharedValue, WorkerId } from "@quorate/sync";
 import { request } from "undici";
 import { onTestFinished } from "vitest";
+import { type LockOfAnyKind } from "../../support/any-lease.ts";
 
 export interface Context {
   readonly client: Client;
@@ -45,7 +46,7 @@ const disconnected =
     return () => start(context);
   };
 
-type Acquirable = Pick<Lock, "acquire" | "run">;
+type Acquirable = Pick<LockOfAnyKind, "acquire" | "run">;
 
 /** Each kind of lock, with the lock that excludes it. */
 const locks: readonly (readonly [lock: (client: Client) => Acquirable, blocker?: (client: Client) => Acquirable])[] = [

@@ -5,6 +5,7 @@ import { type Lock, MultiLock, Mutex, ReadWriteLock, Semaphore } from "@quorate/
 import { EmbeddedServer } from "@quorate/testing";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { checkTree } from "../../../packages/quorate/src/commands/doctor/check-tree.ts";
+import { type LockOfAnyKind } from "../../support/any-lease.ts";
 import { testLogger } from "../../support/logger.ts";
 
 const max = 2 ** 31 - 1;
@@ -23,7 +24,7 @@ async function start(version?: string): Promise<{ server: EmbeddedServer; client
 }
 
 /** Each of these locks keeps its contenders in /l/locks. */
-const exclusiveLocks: Record<string, (client: Client) => Pick<Lock, "run" | "acquire" | "tryAcquire">> = {
+const exclusiveLocks: Record<string, (client: Client) => Pick<LockOfAnyKind, "run" | "acquire" | "tryAcquire">> = {
   mutex: (client) => new Mutex(client, "/l/locks"),
   "mutex with hand-offs": (client) => new Mutex(client, "/l/locks", { handOffs: 4 }),
   "multi-lock": (client) => new MultiLock(client, ["/first", "/l/locks"]),

@@ -4,13 +4,14 @@ import { MultiLock, Mutex, ReadWriteLock, Semaphore } from "@quorate/lock";
 import { Queue } from "@quorate/sync";
 import { simulate } from "@quorate/testing/simulation";
 import { expect, test } from "vitest";
+import { type AnyLease } from "../../support/any-lease.ts";
 
-const leases: Record<string, (client: Client) => Promise<Lease>> = {
+const leases: Record<string, (client: Client) => Promise<AnyLease>> = {
   Mutex: (client) => new Mutex(client, "/lock").acquire(),
   "Mutex with handOffs": (client) => new Mutex(client, "/lock", { handOffs: 8 }).acquire(),
   MultiLock: (client) => new MultiLock(client, ["/a", "/b"]).acquire(),
   Semaphore: (client) => new Semaphore(client, "/semaphore", { limit: 2 }).acquire({ permits: 2 }),
-  LeaderLatch: async (client) => (await new LeaderLatch(client, "/leader").terms().next()).value as Lease,
+  LeaderLatch: async (client) => (await new LeaderLatch(client, "/leader").terms().next()).value as AnyLease,
   Queue: async (client) => {
     const queue = new Queue(client, "/queue");
     await queue.put("job");

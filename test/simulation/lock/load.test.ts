@@ -1,8 +1,10 @@
 /** Compares each kind of lock with a lock in memory. There are no faults, only overlapping calls and latency. */
+
 import { type CallOptions, type Client, connect, wireDriver } from "@quorate/core";
 import { MultiLock, Mutex, ReadWriteLock, Semaphore } from "@quorate/lock";
 import { simulate, type World } from "@quorate/testing/simulation";
 import { describe, expect, it } from "vitest";
+import { type LockOfAnyKind } from "../../support/any-lease.ts";
 import { sleep } from "../../support/sleep.ts";
 import { distantTransport } from "../support/distant-transport.ts";
 import { runs } from "../support/runs.ts";
@@ -68,7 +70,7 @@ interface Kind {
   /** What a call may ask for. A try always asks for one permit. */
   readonly requests: readonly number[];
   /** Returns a new object for each call, as a request handler with a lock for each key does. */
-  readonly lock: (client: Client, path: string, permits: number) => Pick<Mutex, "acquire" | "tryAcquire">;
+  readonly lock: (client: Client, path: string, permits: number) => Pick<LockOfAnyKind, "acquire" | "tryAcquire">;
 }
 
 const kinds = {

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { type Client, type Lease, QuorateError } from "@quorate/core";
 import { LeaderLatch } from "@quorate/leader";
 import { MultiLock, Mutex, ReadWriteLock, Semaphore } from "@quorate/lock";
+import { lastToken } from "../../support/any-lease.ts";
 import { shortSession } from "../support/connected.ts";
 import { type Deployment, destructive, operationsScenario, reaping } from "../support/deployment.ts";
 import type { Hold } from "../support/holds.ts";
@@ -174,7 +175,7 @@ operationsScenario(
               holds.get(own)?.act(name, { assertHeld, fencingToken }, options),
             ),
           );
-          await served.act(name, lease, { ms: 0 });
+          await served.act(name, { assertHeld, fencingToken: lastToken(lease) }, { ms: 0 });
         }
       });
     }

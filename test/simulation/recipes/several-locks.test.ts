@@ -26,7 +26,12 @@ scenario("a multi-lock holds all of its locks exclusively, and multi-locks never
         }
         await using lease = await both.acquire();
         const ms = 500 * Math.random();
-        await Promise.all(those.map(async (path) => holds.get(path)?.act(`all but ${spared}`, lease, { ms })));
+        const assertHeld = (): void => lease.assertHeld();
+        await Promise.all(
+          [...lease.fencingTokens].map(async ([path, fencingToken]) =>
+            holds.get(path)?.act(`all but ${spared}`, { assertHeld, fencingToken }, { ms }),
+          ),
+        );
       }
     });
   }

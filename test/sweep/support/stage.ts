@@ -1,6 +1,7 @@
 import type { Acl, Client, Session } from "@quorate/core";
 import { onAbort } from "@quorate/core/internal";
 import type { EmbeddedServer } from "@quorate/testing";
+import { lastToken } from "../../support/any-lease.ts";
 import { failedAssertions } from "../../support/runner/failed-assertions.ts";
 import { sleep } from "../../support/sleep.ts";
 import { allowedCodes, type CallKind } from "./contract.ts";
@@ -89,7 +90,7 @@ export class Stage {
       releases: async (lease) => {
         const wasHeld = isHeld(lease);
         await this.#call("cleanup", () => lease.release());
-        if (wasHeld) this.#checkDeleted(lease.fencingToken);
+        if (wasHeld) this.#checkDeleted(lastToken(lease));
       },
       meanwhile: (task) => {
         const { signal } = this.#ending;

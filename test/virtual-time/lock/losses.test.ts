@@ -6,6 +6,7 @@ import { settledResult } from "../../faults/support/recorders.ts";
 import { Routes } from "../../faults/support/routes.ts";
 import { isLive, memberOf } from "../../faults/support/server-view.ts";
 import { SessionKiller } from "../../faults/support/session-killer.ts";
+import { type AnyLease } from "../../support/any-lease.ts";
 import { eventually } from "../../support/eventually.ts";
 import { contendersAt, queued, waitForContenders } from "../../support/recipes/lock-queue.ts";
 import { type Servers, startServers } from "../../support/servers/servers.ts";
@@ -211,7 +212,7 @@ describe("lost responses", () => {
 
 describe("a reconnect in the same session", () => {
   test("keeps leases held, and waiters acquire the locks that were released during the disconnect", async () => {
-    const own: Lease[] = [
+    const own: AnyLease[] = [
       await new ReadWriteLock(client, `${path}-rw`).read.acquire(),
       await new Semaphore(client, `${path}-s`, { limit: 2 }).acquire({ permits: 2 }),
       await new MultiLock(client, [`${path}-a`, `${path}-b`]).acquire(),

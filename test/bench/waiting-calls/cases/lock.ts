@@ -1,6 +1,7 @@
 import type { CallOptions, Lease } from "@quorate/core";
 import { LeaderLatch } from "@quorate/leader";
 import { MultiLock, Mutex, ReadWriteLock, Semaphore } from "@quorate/lock";
+import { type AnyLease } from "../../../support/any-lease.ts";
 import { type Case, completesByItself, type WaitingCalls } from "../case.ts";
 
 interface Runner {
@@ -8,11 +9,11 @@ interface Runner {
 }
 
 /** Calls that wait for `holder`, each on the lock that `lockOf` returns for its index. */
-function behind(holder: Lease, lockOf: (index: number) => Runner): WaitingCalls {
+function behind(holder: AnyLease, lockOf: (index: number) => Runner): WaitingCalls {
   return { call: (signal, index) => lockOf(index).run(() => {}, { signal }), unblock: () => holder.release() };
 }
 
-async function held(lock: Runner & { acquire(): Promise<Lease> }): Promise<WaitingCalls> {
+async function held(lock: Runner & { acquire(): Promise<AnyLease> }): Promise<WaitingCalls> {
   return behind(await lock.acquire(), () => lock);
 }
 
@@ -40,6 +41,6 @@ export const cases: Readonly<Record<string, Case>> = {
   },
   "lock: leader latch": async ({ client, path }) => {
     const { value: term } = await new LeaderLatch(client, path).terms().next();
-    return behind(term as Lease, () => new LeaderLatch(client, path));
+    return behind(term as AnyLease, () => new LeaderLatch(client, path));
   },
 };
