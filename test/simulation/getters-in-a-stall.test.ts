@@ -1,7 +1,7 @@
 /** A getter that reads the deadline gives up a session that an unread response would have saved. Only those that say so may. */
 
 import { ConfigTree, ConfigWatcher } from "@quorate/config";
-import { type Client, connect, type Lease } from "@quorate/core";
+import { type Client, connect } from "@quorate/core";
 import { LeaderLatch } from "@quorate/leader";
 import { EphemeralNode, Group } from "@quorate/liveness";
 import { MultiLock, Mutex, ReadWriteLock, Semaphore } from "@quorate/lock";

@@ -2,7 +2,7 @@ import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { type LockOfAnyKind, lastToken } from "../../../test/support/any-lease.ts";
 import { rejection } from "../../../test/support/fake/turns.ts";
 import type { ZnodeTree } from "../../../test/support/fake/znode-tree.ts";
-import { type Lock, MultiLock, Mutex, ReadWriteLock, Semaphore } from "../src/index.ts";
+import { MultiLock, Mutex, ReadWriteLock, Semaphore } from "../src/index.ts";
 import { blocked, outcomeOf } from "./support/calls.ts";
 import { type Contender, released } from "./support/contender.ts";
 import { withThreeContenders } from "./support/three-contenders.ts";

@@ -3,7 +3,7 @@ import type { Client } from "@quorate/core";
 import { createInspector } from "@quorate/inspector";
 import { LeaderLatch } from "@quorate/leader";
 import { EphemeralNode, Group, watchAlive } from "@quorate/liveness";
-import { type Lock, MultiLock, Mutex, ReadWriteLock, Semaphore } from "@quorate/lock";
+import { MultiLock, Mutex, ReadWriteLock, Semaphore } from "@quorate/lock";
 import { ServiceRegistry } from "@quorate/registry";
 import { DubboRegistry } from "@quorate/registry/dubbo";
 import { createDispatcher } from "@quorate/registry/undici";

@@ -1,7 +1,7 @@
 import { type Client, connect, SequenceExhaustedError } from "@quorate/core";
 import { sortContenders } from "@quorate/core/recipe";
 import { LeaderLatch } from "@quorate/leader";
-import { type Lock, MultiLock, Mutex, ReadWriteLock, Semaphore } from "@quorate/lock";
+import { MultiLock, Mutex, ReadWriteLock, Semaphore } from "@quorate/lock";
 import { EmbeddedServer } from "@quorate/testing";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { checkTree } from "../../../packages/quorate/src/commands/doctor/check-tree.ts";

@@ -1,4 +1,4 @@
-import { type Client, connect, type Lease } from "@quorate/core";
+import { type Client, connect } from "@quorate/core";
 import { LeaderLatch } from "@quorate/leader";
 import { MultiLock, Mutex, ReadWriteLock, Semaphore } from "@quorate/lock";
 import { Queue } from "@quorate/sync";

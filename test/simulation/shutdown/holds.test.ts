@@ -1,8 +1,8 @@
-import type { Lease } from "@quorate/core";
 import { LeaderLatch } from "@quorate/leader";
 import { Mutex, ReadWriteLock } from "@quorate/lock";
 import { Queue, WorkerId } from "@quorate/sync";
 import { describe, expect, test } from "vitest";
+import { type AnyLease } from "../../support/any-lease.ts";
 import { sleep } from "../../support/sleep.ts";
 import { type AnyLock, lockKinds } from "../support/lock-kinds.ts";
 import { expectShutdown, type Section, type Service, type Work } from "./service.ts";
@@ -11,7 +11,7 @@ function row(title: string, maxMs: number, start: Work["start"], more: Partial<W
   test(title, () => expectShutdown({ maxMs, start, ...more }));
 }
 
-async function holdAndRelease(acquiring: Promise<Lease | undefined>, section: Section): Promise<void> {
+async function holdAndRelease(acquiring: Promise<AnyLease | undefined>, section: Section): Promise<void> {
   await using lease = await acquiring;
   await (lease === undefined ? sleep(50) : section(lease));
 }
@@ -194,7 +194,7 @@ describe("shutdown() with close hooks", () => {
 
 describe("shutdown() names, and does not wait for,", () => {
   const old = { ...named, afterMs: 60_000 };
-  const untilLost = ({ signal }: Lease) => new Promise((resolve) => signal.addEventListener("abort", resolve));
+  const untilLost = ({ signal }: AnyLease) => new Promise((resolve) => signal.addEventListener("abort", resolve));
   row("an old lease of acquire()", 200, (s) => s.mutex().acquire(), old);
   row("an old lease with timeoutMs Infinity", 200, hang, { ...old, timeoutMs: Number.POSITIVE_INFINITY });
   row("an old callback of run()", 200, (s) => s.spawn(s.mutex().run(untilLost)), old);

@@ -1,9 +1,10 @@
 import { EventEmitter } from "node:events";
-import { type Client, connect, type HttpApp, type Lease, QuorateError } from "@quorate/core";
+import { type Client, connect, type HttpApp, QuorateError } from "@quorate/core";
 import { Mutex } from "@quorate/lock";
 import { Queue } from "@quorate/sync";
 import { simulate, type World } from "@quorate/testing/simulation";
 import { expect } from "vitest";
+import { type AnyLease } from "../../support/any-lease.ts";
 import { testLogger } from "../../support/logger.ts";
 import { sleep } from "../../support/sleep.ts";
 import { runs } from "../support/runs.ts";
@@ -28,7 +29,7 @@ export interface Work {
 
 type Fault = "cut" | "pool closed" | "rejected during a critical section";
 type Ensemble = ReturnType<World["ensemble"]>;
-export type Section = (lease: Lease) => Promise<void>;
+export type Section = (lease: AnyLease) => Promise<void>;
 
 /** A process that does the work, and records what happens to its critical sections. */
 export class Service {

@@ -1,4 +1,4 @@
-import type { Client, Lease } from "@quorate/core";
+import type { Client } from "@quorate/core";
 import type { CallOptions } from "@quorate/core/recipe";
 import { MultiLock, Mutex, ReadWriteLock, Semaphore } from "@quorate/lock";
 import { type AnyLease } from "../../support/any-lease.ts";

@@ -1,4 +1,4 @@
-import { type Client, connect, type Lease } from "@quorate/core";
+import { type Client, connect } from "@quorate/core";
 import { MultiLock, Mutex, ReadWriteLock, Semaphore } from "@quorate/lock";
 import type { ReplyMatch } from "@quorate/testing";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";

@@ -1,4 +1,4 @@
-import type { CallOptions, Lease } from "@quorate/core";
+import type { CallOptions } from "@quorate/core";
 import { LeaderLatch } from "@quorate/leader";
 import { MultiLock, Mutex, ReadWriteLock, Semaphore } from "@quorate/lock";
 import { type AnyLease } from "../../../support/any-lease.ts";
