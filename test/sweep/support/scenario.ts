@@ -1,4 +1,5 @@
-import type { Acl, Client, Lease } from "@quorate/core";
+import type { Acl, Client } from "@quorate/core";
+import type { AnyLease } from "../../support/any-lease.ts";
 import type { Effect, FaultName } from "./faults.ts";
 import type { Variant, VariantName } from "./variants.ts";
 
@@ -46,7 +47,7 @@ export const partlyApplied = 0.5;
 /** A call of the client under test. */
 export type Call<T> = (options: { readonly signal: AbortSignal }) => T;
 
-export type Held = Pick<Lease, "assertHeld">;
+export type Held = Pick<AnyLease, "assertHeld">;
 
 /** Every call of the client under test goes through one of these functions, which check it against the contract. */
 export interface Scene {
@@ -76,7 +77,7 @@ export interface Scene {
   /** Works for a moment, or until a partition is over. */
   readonly work: () => Promise<void>;
   /** Releases a lease of the client under test, and checks that its znode is gone. */
-  readonly releases: (lease: Lease) => Promise<void>;
+  readonly releases: (lease: AnyLease) => Promise<void>;
   /** Starts a task of the other client. The end of the round aborts its signal and waits for it. */
   readonly meanwhile: (task: Call<Promise<unknown>>) => void;
   /** Checks after the fault that the znode at this path has not been changed or deleted since now. */

@@ -1,5 +1,6 @@
-import type { Client, Lease } from "@quorate/core";
+import type { Client } from "@quorate/core";
 import { ignoreNoNode } from "@quorate/core/recipe";
+import type { AnyLease } from "../../support/any-lease.ts";
 import { sleep } from "../../support/sleep.ts";
 import type { Call, Scene } from "./scenario.ts";
 
@@ -8,13 +9,13 @@ export function pair<T>({ client, other }: Scene, create: (client: Client, id: s
   return [create(client, "mine"), create(other, "theirs")];
 }
 
-export interface Contest<Held extends Lease> {
+export interface Contest<Held extends AnyLease> {
   readonly mine: Call<Promise<Held>>;
-  readonly theirs: Call<Promise<Lease>>;
+  readonly theirs: Call<Promise<AnyLease>>;
 }
 
 /** The client under test waits for the other client's lease, and then holds its own while the other client waits. */
-export async function contend<Held extends Lease>(scene: Scene, { mine, theirs }: Contest<Held>): Promise<void> {
+export async function contend<Held extends AnyLease>(scene: Scene, { mine, theirs }: Contest<Held>): Promise<void> {
   const { occupies, meanwhile, defer } = scene;
   const first = await theirs({ signal: new AbortController().signal });
   occupies("lease", first);
