@@ -194,10 +194,9 @@ describe("shutdown() with close hooks", () => {
 
 describe("shutdown() names, and does not wait for,", () => {
   const old = { ...named, afterMs: 60_000 };
-  const untilLost = ({ signal }: AnyLease) => new Promise((resolve) => signal.addEventListener("abort", resolve));
   row("an old lease of acquire()", 200, (s) => s.mutex().acquire(), old);
   row("an old lease with timeoutMs Infinity", 200, hang, { ...old, timeoutMs: Number.POSITIVE_INFINITY });
-  row("an old callback of run()", 200, (s) => s.spawn(s.mutex().run(untilLost)), old);
+  row("an old callback of run() that has not read its signal", 200, hang, old);
   row(
     "an old callback that calls it",
     200,
