@@ -19,6 +19,21 @@ function round(list: ServerList): string[] {
 }
 
 describe("ServerList", () => {
+  it("tries the address of a lost connection after the name's other addresses, in the first round only", () => {
+    const addresses = ["10.0.0.1", "10.0.0.2", "10.0.0.3"];
+    const list = new ServerList([a], steadyRandom);
+    const resolvedRound = (): string[] => {
+      list.next();
+      list.setAddresses(a, addresses);
+      return round(list);
+    };
+    const usual = resolvedRound();
+    list.startRound(a, usual[0]);
+    expect(resolvedRound()).toEqual([...usual.slice(1), usual[0]]);
+    list.startRound();
+    expect(resolvedRound()).toEqual(usual);
+  });
+
   it("returns each server once per round, in a new random order", () => {
     const numbers = [0, 0, 0.5, 0.99];
     const random = { ...steadyRandom, float: () => numbers.shift() ?? 0 };

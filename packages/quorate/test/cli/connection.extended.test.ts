@@ -39,8 +39,9 @@ test("withClient() closes the client after success and after failure", async () 
   }
 });
 
-test("a command warns of a quote in the chroot", async () => {
+test("a command fails if a missing chroot has a quote", async () => {
   await using server = await EmbeddedServer.start();
-  const { stderr } = await new Call(["get", "/a"], { connectString: `${server.connectString}/app'` }).result;
-  expect(stderr).toContain(`warning: the chroot "/app'" has a quote or a space`);
+  const { stderr, status } = await new Call(["get", "/a"], { connectString: `${server.connectString}/app'` }).result;
+  expect(stderr).toContain(`the chroot "/app'" does not exist, and has a quote, whitespace or #`);
+  expect(status).toBe(2);
 });
