@@ -112,6 +112,8 @@ function gettersOf(object: object): string[] {
     for (const [name, { get }] of Object.entries(Object.getOwnPropertyDescriptors(owner)))
       if (get && !internal.has(name)) names.add(name);
   }
+  // For a multi-lock, this getter only throws.
+  if ("fencingTokens" in object) names.delete("fencingToken");
   return [...names];
 }
 
