@@ -6,7 +6,7 @@ import { currentLease, WithLock } from "@quorate/nestjs";
 export class OrdersController {
   /** One request at a time for each order, across all processes. */
   @Post(":id")
-  @WithLock((id: number) => znodePath`/locks/order-${id}`, { timeoutMs: 30_000, reentrant: false })
+  @WithLock((id: number) => znodePath`/locks/order-${id}`, { timeoutMs: 30_000 })
   async confirm(@Param("id", ParseIntPipe) id: number): Promise<string> {
     // The server applies this write only while the lock is held.
     await currentLease()

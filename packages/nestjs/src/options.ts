@@ -10,10 +10,10 @@ export interface QuorateModuleOptions extends ConnectOptions {
    * The total time in milliseconds that shutdown waits for `client.drain()`, for decorated methods, and for the
    * client's other locks and taken items (without a signal, at most 3 s for those). After that, the module logs what is
    * still running or held and closes the client, which aborts the leases. A registered instance keeps serving for the
-   * first half of this time, at most for 5 s. Default 10,000.
+   * first half of this time, at most for 5 s. Default 28,000, as in `client.shutdown()`.
    *
    * A lock without a decorator is awaited only until it is this old. A locked method that starts during that wait can
-   * add up to this time again.
+   * add up to this time again. If an older method still runs when half of this time is left, its lease's signal aborts.
    *
    * The HTTP server gets at least 1 s for its requests. If the time ends there, calls that wait for a lock reject with
    * AbortedError. Calls that hold a lock get one more second; then the client closes early, and they reject too.
@@ -47,7 +47,7 @@ export function resolveOptions(options: QuorateModuleOptions): ResolvedOptions {
   if (typeof options !== "object" || options === null) {
     throw new InvalidArgumentError(`options must be an object, got ${typeof options}`, context);
   }
-  const { servers, shutdownTimeoutMs = 10_000, logger = defaultLogger(), ...others } = options;
+  const { servers, shutdownTimeoutMs = 28_000, logger = defaultLogger(), ...others } = options;
   if (typeof servers !== "string" && !Array.isArray(servers))
     throw invalidArgument("servers", "a connect string or an array of servers", servers, context);
   checkNumber("shutdownTimeoutMs", shutdownTimeoutMs, { min: 0, max: Number.POSITIVE_INFINITY }, context);

@@ -110,22 +110,6 @@ describe("@RunAsLeader()", () => {
   );
 });
 
-test("the start warns of providers that inherit one election or schedule, with the path and both methods", async () => {
-  class Base extends Leader {
-    @RunOnSchedule("/schedule", { every: "1d" })
-    run() {}
-  }
-  class Sales extends Base {}
-  class Stock extends Base {}
-  await start({ providers: [Sales, Stock] });
-  await eventually(() => logged.length > 2);
-  expect(logged).toEqual([
-    expect.stringContaining('Sales.lead and Stock.lead share @RunAsLeader("/leader")'),
-    expect.stringContaining('Sales.run and Stock.run share @RunOnSchedule("/schedule")'),
-    expect.stringContaining("schedule /schedule: two calls of run() share it, so each misses runs"),
-  ]);
-});
-
 describe("@RunOnSchedule()", () => {
   test("each scheduled time runs once across two applications, also after an error", async () => {
     const times: number[] = [];

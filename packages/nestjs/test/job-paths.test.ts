@@ -1,0 +1,56 @@
+import { Module } from "@nestjs/common";
+import { LazyModuleLoader } from "@nestjs/core";
+import { RunAsLeader, RunOnSchedule } from "@quorate/nestjs";
+import { expect, test } from "vitest";
+import { contenders, eventually, quorate, server, start } from "./support.ts";
+
+class Leader {
+  @RunAsLeader("/job")
+  lead(): void {}
+}
+
+class Scheduled {
+  @RunOnSchedule("/job", { every: "1h" })
+  tick(): void {}
+}
+
+const invalid = (text: string) => ({ code: "INVALID_ARGUMENT", message: expect.stringContaining(text) });
+
+test.each([
+  ["Leader.lead and Mail.lead", [Leader, class Mail extends Leader {}]],
+  ["Scheduled.tick and Mail.tick", [Scheduled, class Mail extends Scheduled {}]],
+  ["Leader.lead and Scheduled.tick", [Leader, Scheduled]],
+])("startup fails and closes the client if %s have one path", async (names, providers) => {
+  await expect(start({ providers })).rejects.toMatchObject(invalid(`${names} have the same path /job`));
+  expect(server.leaks().sessions).toHaveLength(1);
+});
+
+@Module({ providers: [Leader] })
+class LeaderModule {}
+
+@Module({ providers: [Scheduled] })
+class ScheduledModule {}
+
+@Module({ imports: [LeaderModule] })
+class ImportingModule {}
+
+@Module({})
+class PlainModule {}
+
+test.each([
+  ["a leader method", LeaderModule, "Leader.lead"],
+  ["a scheduled method", ScheduledModule, "Scheduled.tick"],
+  ["an import with a leader method", ImportingModule, "Leader.lead"],
+])("each load() of a lazy module with %s rejects, and other modules still load", async (_, module, name) => {
+  const loader = (await start({})).get(LazyModuleLoader);
+  await expect(loader.load(() => module)).rejects.toMatchObject(invalid(name));
+  await expect(loader.load(() => module)).rejects.toMatchObject(invalid(name));
+  await loader.load(() => PlainModule);
+  expect(contenders("/job")).toEqual([]);
+});
+
+test("load() accepts a lazy module that imports a module whose leader method already runs", async () => {
+  const app = await start({ imports: [quorate(), LeaderModule] });
+  await app.get(LazyModuleLoader).load(() => ImportingModule);
+  await eventually(() => expect(contenders("/job")).toHaveLength(1));
+});

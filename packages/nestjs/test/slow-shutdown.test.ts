@@ -1,0 +1,63 @@
+import { Module, type Type } from "@nestjs/common";
+import { type NestApplicationContext, NestFactory } from "@nestjs/core";
+import { pause, untilAborted } from "@quorate/core/internal";
+import { currentLease, QuorateModule, RunAsLeader, WithLock } from "@quorate/nestjs";
+import { simulate } from "@quorate/testing/simulation";
+import { expect, test } from "vitest";
+
+/** Starts two replicas with default options, a minute apart, and then stops the first as SIGTERM does. */
+async function replace(provider: Type): Promise<void> {
+  await simulate({ seed: 1 }, async (world) => {
+    const { connectString: servers } = world.ensemble();
+    const startReplica = async (): Promise<NestApplicationContext> => {
+      @Module({ imports: [QuorateModule.forRoot({ servers, logger: false })], providers: [provider] })
+      class App {}
+      const app = await NestFactory.createApplicationContext(App, { logger: false, abortOnError: false });
+      await world.run("1m");
+      return app as NestApplicationContext;
+    };
+    const [first, second] = [await startReplica(), await startReplica()];
+    await first.close("SIGTERM");
+    await world.run("1m");
+    await second.close("SIGTERM");
+  });
+}
+
+test("the next leader starts after a method that needs 20 s to stop", async () => {
+  const events: string[] = [];
+  class Leader {
+    @RunAsLeader("/leader")
+    async lead({ signal }: { signal: AbortSignal }): Promise<void> {
+      events.push("starts");
+      await untilAborted(signal);
+      await pause(20_000);
+      events.push("ends");
+    }
+  }
+  await replace(Leader);
+  expect(events).toEqual(["starts", "ends", "starts", "ends"]);
+});
+
+test("shutdown aborts the signal of an old locked method, and waits for its last step", async () => {
+  const events: unknown[] = [];
+  class Worker {
+    onApplicationBootstrap(): void {
+      this.work().catch((error: { code: string }) => events.push(error.code));
+    }
+
+    @WithLock("/lock")
+    async work(): Promise<void> {
+      await untilAborted(currentLease().signal);
+      await pause(5_000);
+      currentLease().assertHeld();
+      events.push("last step");
+    }
+
+    onApplicationShutdown(): void {
+      events.push("database closes");
+    }
+  }
+  await replace(Worker);
+  const stop = ["last step", "LEASE_LOST", "database closes"];
+  expect(events).toEqual([...stop, ...stop]);
+});
