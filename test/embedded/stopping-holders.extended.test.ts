@@ -435,7 +435,7 @@ test(
 );
 
 test(
-  "resign() ends the term immediately, also while a stop waits for the callback",
+  "resign() keeps the lease while a stop waits for the callback",
   virtual(async ({ open, other }) => {
     const latch = new LeaderLatch(await open(), "/work");
     const stop = new AbortController();
@@ -446,7 +446,7 @@ test(
     const observer = new LeaderLatch(other, "/work");
     expect(await observer.leader()).toBeDefined();
     await latch.resign();
-    expect(await observer.leader()).toBeUndefined();
+    expect(await observer.leader()).toBeDefined();
   }),
 );
 

@@ -113,7 +113,7 @@ describe.each(upgrades)("a rolling upgrade from $from to $to", ({ from, to, syst
       const after = await next.lease;
       expect(after.fencingToken).toBeGreaterThan(lease.fencingToken);
       await after.release();
-      await term.resign();
+      await term.release();
       await second;
     },
   );

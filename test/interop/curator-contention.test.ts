@@ -128,9 +128,9 @@ describePeer("Apache Curator", (server) => {
     await b.call("latch.start", path, "last");
     await known("jvm", "node", "last");
     await a.call("latch.close", path);
-    await again;
+    const { value: last } = await again;
     expect(await b.call("latch.leads", path)).toBe(false);
-    await latch.resign();
+    await last?.release();
     expect(await b.call("latch.await", path, 30_000)).toBe(true);
     await terms.return?.();
     await b.call("latch.close", path);

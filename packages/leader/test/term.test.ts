@@ -46,14 +46,17 @@ describe("LatchTerm", () => {
     expect([ended.state, term.isHeld, term.mustStop, term.signal.reason]).toEqual(["done", false, true, error]);
   });
 
-  it("resign() marks the term as not held and aborts the signal before it releases the lease", async () => {
+  it("resign() marks the term as not held and aborts the signal, and releases the lease only after the work", async () => {
     const seen: unknown[] = [];
     term.signal.addEventListener("abort", () => {
       seen.push(releases, term.isHeld);
       expect(() => term.assertHeld()).toThrow(expect.objectContaining({ code: "LEASE_LOST", reason: "released" }));
     });
     await term.resign();
-    expect([seen, releases, term.mustStop]).toEqual([[0, false], 1, true]);
+    expect([seen, releases, term.mustStop]).toEqual([[0, false], 0, true]);
+    term.endWork();
+    await term.resign();
+    expect(releases).toBe(1);
   });
 
   it("release() ends the term without aborting the signal", async () => {

@@ -15,6 +15,7 @@ import {
   validatePath,
 } from "@quorate/core/internal";
 import { type CallOptions, retryAcrossSessions, retryTransient } from "@quorate/core/recipe";
+import { activateMember } from "./active-members.ts";
 import { type MembershipEnd, runMembership } from "./membership.ts";
 import {
   type Recovery,
@@ -24,7 +25,7 @@ import {
   type ShardsRunOptions,
   shardsOptions,
 } from "./options.ts";
-import { readOwnership, type ShardOwner, watchOwnership } from "./owners.ts";
+import { type Ownership, readOwnership, type ShardOwner, watchOwnership } from "./owners.ts";
 import { type MemberInfo, maxCount, maxWeight } from "./plan.ts";
 import type { HeldShard, Shard } from "./shard.ts";
 
@@ -51,7 +52,7 @@ export class Shards {
   readonly id: string;
   readonly #client: Client;
   readonly #weight: number;
-  readonly #drainTimeoutMs: number;
+  readonly #drainTimeoutMs: number | undefined;
   readonly #onSuspended: SuspendedPolicy;
   readonly #recovery: Recovery;
   readonly #held = new Set<HeldShard>();
@@ -92,7 +93,7 @@ export class Shards {
    * Joins the group and calls `callback` for each shard that this member gets, until `signal` aborts or the client
    * drains. Resolves after all shards have been released. Survives transient errors and session expiry. After a lost
    * session or the deletion of its znode, the member rejoins when its callbacks have stopped, or after
-   * `drainTimeoutMs`.
+   * `drainTimeoutMs`. Without that option, it waits at most 30 s for the callbacks of a lost session.
    *
    * A callback should run until its `shard.signal` aborts; errors that it throws after that are ignored. If it returns
    * earlier, the shard stays with this member, and the callback runs again only after the shard moves or its lease is
@@ -100,7 +101,7 @@ export class Shards {
    *
    * @throws an error that a callback threw before its signal aborted, after all shards have been released, unless
    *   `onError` is `restart`; a permanent error such as NoAuthError; ClosedError; InvalidArgumentError if an option is
-   *   invalid or this instance is already running
+   *   invalid, this instance is already running, or the client already runs a member with this path and id
    */
   async run(callback: (shard: Shard) => unknown, options: ShardsRunOptions = {}): Promise<void> {
     const context = { op: "run", path: this.path };
@@ -115,7 +116,10 @@ export class Shards {
     }
     this.#isRunning = true;
     try {
-      const loop = (signal: AbortSignal) => this.#run(callback, recovery, signal);
+      const loop = (signal: AbortSignal): Promise<void> => {
+        const deactivate = activateMember(this.#client, this.path, this.id, signal);
+        return this.#run(callback, recovery, signal).finally(deactivate);
+      };
       await drainOf(this.#client).run(`shards ${this.path}`, options.signal, loop);
     } finally {
       this.#isRunning = false;
@@ -124,12 +128,12 @@ export class Shards {
 
   /**
    * Reads the owners of the shards, after a plain `sync()`. They are ordered by shard, and shards without an owner are
-   * omitted.
+   * omitted. While the group uses another `count`, no shard has an owner.
    *
    * @throws NoAuthError without read permission for a directory; TimeoutError, AbortedError; ClosedError
    */
   async owners(options: CallOptions = {}): Promise<readonly ShardOwner[]> {
-    return (await readOwnership(this.#client, this.path, options)).owners;
+    return this.#ownersIn(await readOwnership(this.#client, this.path, options));
   }
 
   /**
@@ -146,7 +150,17 @@ export class Shards {
   }
 
   async *#watch(signal: AbortSignal): AsyncGenerator<readonly ShardOwner[], void, undefined> {
-    for await (const { owners } of watchOwnership(this.#client, this.path, { signal })) yield owners;
+    let wasEmpty = false;
+    for await (const ownership of watchOwnership(this.#client, this.path, { signal })) {
+      const owners = this.#ownersIn(ownership);
+      if (owners.length > 0 || !wasEmpty) yield owners;
+      wasEmpty = owners.length === 0;
+    }
+  }
+
+  /** A shard of another count covers different work, although it has the same number. */
+  #ownersIn({ count = this.count, owners }: Ownership): readonly ShardOwner[] {
+    return count === this.count ? owners : [];
   }
 
   async #run(

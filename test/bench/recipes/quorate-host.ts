@@ -92,7 +92,7 @@ async function handOvers(servers: string, base: string, count: number): Promise<
       while ((await observer.children(path)).length < 2) await pause(1);
       await pause(5);
       const start = performance.now();
-      void term.resign();
+      void term.release();
       const next = await following;
       latenciesUs[index] = (next.at - start) * 1000;
       term = next.term;

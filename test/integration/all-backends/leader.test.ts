@@ -171,6 +171,7 @@ describe("automatic recovery", () => {
     await eventually(async () => (await nodes()).map(({ id }) => id).join() === "b,a");
     await b.resign();
     expect(term.signal.reason).toMatchObject({ code: "LEASE_LOST", reason: "released" });
+    await term.release();
     expect((await third).fencingToken).toBeGreaterThan(term.fencingToken);
     await observer.sync(path);
     expect(await observer.exists(`${path}/never`)).toBeUndefined();
@@ -345,12 +346,11 @@ describe("finding the leader", () => {
     expect((await nodes())[0]?.id).toBe("a");
     const second = next(b.terms());
     await eventually(async () => (await nodes()).length === 2);
-    await a.resign();
+    await term.release();
     await eventually(() => seen.at(-1) === "b:-");
     expect(await failureOf(a.proclaim("late"))).toMatchObject({ code: "LEASE_LOST" });
     // The observer may learn of the term before the new leader does.
-    await second;
-    await b.resign();
+    await (await second).release();
     await eventually(() => seen.at(-1) === undefined && seen.length > 5);
     expect(seen).toEqual([undefined, "a:-", "a:one", "a:2", "b:-", undefined]);
     expect(await b.leader()).toBeUndefined();
@@ -366,7 +366,7 @@ describe("finding the leader", () => {
 });
 
 describe("priority", () => {
-  test("a higher priority is elected first, the leader is not preempted, and a candidate without a priority never yields", async () => {
+  test("a higher priority is elected first, the leader is not preempted, and a candidate without a priority yields too", async () => {
     const elected: string[] = [];
     const contend = async (id: string, priority?: number): Promise<AbortController> => {
       const latch = await latchOf(id, priority === undefined ? {} : { priority });
@@ -383,8 +383,8 @@ describe("priority", () => {
     const low = await contend("low", 1);
     await eventually(() => elected.length === 1);
     await contend("lower", -5);
-    const plain = await contend("plain");
-    await contend("middle", 2);
+    await contend("plain");
+    const middle = await contend("middle", 2);
     const high = await contend("high", 10);
     const participants = await new LeaderLatch(observer, path).participants();
     expect(participants.map(({ id, priority }) => `${id}:${priority}`)).toEqual([
@@ -395,14 +395,13 @@ describe("priority", () => {
       "high:10",
     ]);
     expect(elected).toEqual(["low"]);
-    for (const [index, leaving] of [low, plain, high].entries()) {
+    for (const [index, leaving] of [low, high, middle].entries()) {
       leaving.abort();
       // A candidate that yielded may rejoin only after the next leader is elected.
       await eventually(async () => elected.length === index + 2 && (await nodes()).length === 4 - index);
     }
-    // The candidate without a priority was ahead of the higher priorities in the queue.
-    expect(elected).toEqual(["low", "plain", "high", "middle"]);
-    expect((await nodes()).map(({ id }) => id)).toEqual(["middle", "lower"]);
+    expect(elected).toEqual(["low", "high", "middle", "plain"]);
+    expect((await nodes()).map(({ id }) => id)).toEqual(["plain", "lower"]);
   });
 });
 

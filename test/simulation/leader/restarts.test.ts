@@ -105,7 +105,7 @@ it("a latch warns once if its callback hangs after resign(), and rejoins when it
     const { latch, log } = await election(world)({ drainTimeoutMs: 1_000 }, () => sleep(5_000));
     await latch.resign();
     await sleep(6_000);
-    expect(log).toEqual([expect.stringContaining("within 1000 ms; this process stays out of the election")]);
+    expect(log).toEqual([expect.stringContaining("within 1000 ms; releasing its lease")]);
     expect(latch.isLeader).toBe(true);
   }));
 

@@ -9,8 +9,8 @@ afterEach(() => void vi.useRealTimers());
 
 const createLogger = () => ({ debug: vi.fn(), info: vi.fn(), warn: vi.fn(), error: vi.fn() });
 
-it("resolveDrainTimeoutMs() defaults to 30 s, and rejects a negative value", () => {
-  expect([undefined, 0].map((ms) => resolveDrainTimeoutMs(ms, { op: "run" }))).toEqual([30_000, 0]);
+it("resolveDrainTimeoutMs() has no default, and rejects a negative value", () => {
+  expect([undefined, 0].map((ms) => resolveDrainTimeoutMs(ms, { op: "run" }))).toEqual([undefined, 0]);
   expect(() => resolveDrainTimeoutMs(-1, { op: "run" })).toThrow("drainTimeoutMs must be");
 });
 
@@ -42,10 +42,11 @@ it.each([{}, { ref: false }])("waitForStop(%o) keeps the process alive unless re
 
 it("waitForCallback() warns after drainTimeoutMs", async () => {
   const logger = createLogger();
-  const waiting = waitForCallback({ ended: new AbortController().signal, drainTimeoutMs: 9, subject: "x", logger });
+  const { signal } = new AbortController();
+  const waiting = waitForCallback({ ended: signal, sessionEnded: signal, drainTimeoutMs: 9, subject: "x", logger });
   vi.advanceTimersByTime(8);
   expect(logger.warn).not.toHaveBeenCalled();
-  vi.advanceTimersByTime(1);
+  await vi.advanceTimersByTimeAsync(1);
   expect(logger.warn).toHaveBeenCalledWith(expect.stringContaining("of x did not stop within 9 ms"));
   expect(await waiting).toBe(false);
 });
