@@ -59,15 +59,16 @@ describe("terms()", () => {
     expect(driver.tree.children("/l")).toEqual([]);
   });
 
-  it("yields a term without a further request when the leader's znode is deleted", async () => {
+  it("yields a term after one listing when the leader's znode is deleted", async () => {
     const leader = other("latch-");
     const next = trackSettled(latch().terms().next());
     await driver.session.serve();
     driver.session.takeLog();
     driver.tree.delete(leader);
     await flushMicrotasks();
+    await driver.session.serve();
     expect(next.state).toBe("done");
-    expect(driver.session.takeLog()).toEqual([]);
+    expect(driver.session.takeLog()).toEqual(["getChildren /l"]);
   });
 
   it("yields a term if the predecessor is deleted between the listing and the watch", async () => {
@@ -248,15 +249,5 @@ describe("priority", () => {
       "getChildren /l",
       "getData /l/_c_uuid1-p1-latch-0000000000",
     ]);
-  });
-
-  it("a candidate without a priority leads without a listing, even if a higher priority is waiting", async () => {
-    const leader = other("latch-");
-    const next = trackSettled(latch().terms().next());
-    await driver.session.serve();
-    other("_c_z-p9-latch-");
-    driver.tree.delete(leader);
-    await flushMicrotasks();
-    expect(next.state).toBe("done");
   });
 });

@@ -115,7 +115,7 @@ it("leader() and observe() return the proclaimed data until the term ends", asyn
   const leaders = await observe({ ...own, data: null });
   await served(latch.proclaim("here"));
   expect([await served(latch.leader()), await leaders.take()]).toEqual([own, [own]]);
-  await served(latch.resign());
+  await served(term.release());
   expect([await served(latch.leader()), await leaders.take()]).toEqual([successor, [successor]]);
 });
 
