@@ -51,7 +51,7 @@ const lock: Run = (client, work) => new Mutex(client, "/work").run(work);
 const loops = [job, scheduledRun, leader, shard];
 
 /** Resolves when the callback has started. By default, only the timeout of the stop limits that callback. */
-function start(run: Run, client: Client, options: Options = { drainTimeoutMs: 120_000 }): Promise<void> {
+function start(run: Run, client: Client, options: Options = {}): Promise<void> {
   return new Promise((resolve, reject) => {
     run(client, () => (resolve(), hang()), options).catch(reject);
   });
@@ -139,9 +139,6 @@ const waits: Readonly<Record<string, readonly Wait[]>> = {
       return secondsUntil(client.close(options));
     },
   ],
-  "the next leader or shard owner waits for the previous callback": [leader, shard].map((run) =>
-    handover(run, (client) => client.drain()),
-  ),
   "the NestJS module waits for jobs, leaders, shards and locks": [...loops, lock].map(inNest),
 };
 
@@ -160,12 +157,11 @@ describe.for(rows.map((row) => [row.name, row] as const))("%s", ([name, { second
   });
 });
 
-test("the example's two timeouts give a leader and a shard the time that it states", async () => {
-  const drainTimeoutMs = figure(section, /drainTimeoutMs: ([\d_]+)/);
+test("the example's timeout gives a leader and a shard the time that it states", async () => {
   const timeoutMs = figure(section, /timeoutMs: ([\d_]+)/);
   for (const run of [leader, shard]) {
     const wait = handover(run, (client) => client.shutdown({ timeoutMs }));
-    await expectWait(wait, { drainTimeoutMs }, figure(section, /step of up to\s(\d+) s/));
+    await expectWait(wait, {}, figure(section, /step of up to\s(\d+) s/));
   }
 });
 
@@ -196,8 +192,6 @@ test("close() waits for the stated time if the write of a snapshot file hangs", 
 
 test.for([
   ["recipes/leader", /gives the callback (\d+) s/, "shutdown() waits for jobs"],
-  ["recipes/leader", /`drainTimeoutMs` +\| (\d+),000/, "the next leader"],
-  ["recipes/shards", /`drainTimeoutMs` +\| (\d+),000/, "the next leader"],
   ["operating/service", /`shutdown\(\)` +\| (\d+) s/, "shutdown() waits for all"],
   ["concepts/cancellation", /^\| `timeoutMs` +\| (\d+),000/m, "shutdown() waits for all"],
 ] as const)("%s.md agrees with the table of stops in %s", ([page, pattern, row]) => {
