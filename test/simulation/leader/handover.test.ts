@@ -84,8 +84,8 @@ describe("LeaderLatch", () => {
     scenario(async (open) => {
       const latch = new LeaderLatch(await open(), "/leader");
       const { signal } = new AbortController();
-      expectTypeOf(await latch.run(() => Number(1))).toEqualTypeOf<number | undefined>();
-      expectTypeOf(await latch.run(() => Number(1), { signal })).toEqualTypeOf<number>();
+      expectTypeOf(await latch.run((): number => 1)).toEqualTypeOf<number | undefined>();
+      expectTypeOf(await latch.run((): number => 1, { signal })).toEqualTypeOf<number>();
     }));
 });
 
