@@ -36,7 +36,7 @@ describe("Semaphore", () => {
     await flushMicrotasks();
     expect(a.session.open.map(({ operation }) => operation.op)).toEqual(["create2", "getChildren", "getChildren"]);
     await a.session.serve(3);
-    expect(a.session.open.map(({ operation }) => operation.op)).toEqual(["create2", "create2", "getChildren"]);
+    expect(a.session.open.map(({ operation }) => operation.op)).toEqual(["create2", "create2", "multiRead"]);
     await a.session.serve(3);
     expect(acquiring.state).toBe("done");
     expect(a.session.open.map(({ operation }) => operation.op)).toEqual(["delete"]);

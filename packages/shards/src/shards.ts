@@ -1,5 +1,5 @@
 import { hostname } from "node:os";
-import { type Client, InvalidArgumentError } from "@quorate/core";
+import { type Client, InvalidArgumentError, type Session } from "@quorate/core";
 import {
   checkClient,
   checkInteger,
@@ -13,6 +13,7 @@ import {
   stoppable,
   suspendedPolicy,
   validatePath,
+  waitIfPathInUse,
 } from "@quorate/core/internal";
 import { type CallOptions, retryAcrossSessions, retryTransient } from "@quorate/core/recipe";
 import { activateMember } from "./active-members.ts";
@@ -175,8 +176,15 @@ export class Shards {
     const [drainTimeoutMs, onSuspended, held] = [this.#drainTimeoutMs, this.#onSuspended, this.#held];
     const job = { client, path, id, drainTimeoutMs, onSuspended, restartBackoff, callback, held };
     const action = `join the shard group ${path}`;
+    let hasJoined = false;
+    const join = async (session: Session): Promise<MembershipEnd | undefined> => {
+      const membership = runMembership(job, info, session, signal);
+      const end = await (hasJoined ? waitIfPathInUse(session, membership, signal) : membership);
+      hasJoined = true;
+      return end;
+    };
     const { failure } = await retryAcrossSessions(client, signal, (session) =>
-      retryTransient(() => runMembership(job, info, session, signal), { client, session, signal, action }),
+      retryTransient(() => join(session), { client, session, signal, action }),
     ).catch((error: unknown): MembershipEnd => {
       if (signal.aborted) return {};
       throw error;

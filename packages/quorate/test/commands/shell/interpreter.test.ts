@@ -99,11 +99,11 @@ test("addauth adds an identity to the shell's session", async () => {
   expect(output).not.toContain("s3cret");
 });
 
-test("each lock in the shell warns of another kind of lock on its path", async () => {
+test("lock in the shell warns if another kind of lock blocks it", async () => {
   skipWithout("POSIX commands");
   await client.create("/mixed/_c_1-__READ__", null, { mode: "ephemeral-sequential", parents: true });
-  for (let call = 0; call < 2; call++)
-    expect((await outputOf("lock /mixed -- true")).match(/also in use.*--write/g)).toHaveLength(1);
+  expect(await shell.execute("lock /mixed --try -- true")).toBe(124);
+  expect(output.match(/also in use.*--write/g)).toHaveLength(1);
 });
 
 test("commands in the shell cannot read stdin", async () => {
