@@ -17,7 +17,7 @@ import {
 } from "@quorate/core/internal";
 import { type CallOptions, retryAcrossSessions, retryTransient } from "@quorate/core/recipe";
 import { activateMember } from "./active-members.ts";
-import { type MembershipEnd, runMembership } from "./membership.ts";
+import { type MembershipEnd, runMembership, waitForShards } from "./membership.ts";
 import {
   type Recovery,
   resolveRecovery,
@@ -93,8 +93,9 @@ export class Shards {
   /**
    * Joins the group and calls `callback` for each shard that this member gets, until `signal` aborts or the client
    * drains. Resolves after all shards have been released. Survives transient errors and session expiry. After a lost
-   * session or the deletion of its znode, the member rejoins when its callbacks have stopped, or after
-   * `drainTimeoutMs`. Without that option, it waits at most 30 s for the callbacks of a lost session.
+   * session or the deletion of its znode, the member rejoins. It restarts each shard when the shard's previous
+   * callback has stopped, or after `drainTimeoutMs`. Without that option, it waits at most 30 s for a callback of a lost
+   * session.
    *
    * A callback should run until its `shard.signal` aborts; errors that it throws after that are ignored. If it returns
    * earlier, the shard stays with this member, and the callback runs again only after the shard moves or its lease is
@@ -118,7 +119,7 @@ export class Shards {
     this.#isRunning = true;
     try {
       const loop = (signal: AbortSignal): Promise<void> => {
-        const deactivate = activateMember(this.#client, this.path, this.id, signal);
+        const deactivate = activateMember(this.#client, this.path, this.id, [options.signal, signal]);
         return this.#run(callback, recovery, signal).finally(deactivate);
       };
       await drainOf(this.#client).run(`shards ${this.path}`, options.signal, loop);
@@ -174,7 +175,8 @@ export class Shards {
     const host = /^(.*):\d+$/.exec(id)?.[1] === hostname() ? hostname() : undefined;
     const info: MemberInfo = { id, host, count, weight: this.#weight, rebalanceDelayMs, isLeaving: false };
     const [drainTimeoutMs, onSuspended, held] = [this.#drainTimeoutMs, this.#onSuspended, this.#held];
-    const job = { client, path, id, drainTimeoutMs, onSuspended, restartBackoff, callback, held };
+    const stopping = new Map<number, Promise<void>>();
+    const job = { client, path, id, drainTimeoutMs, onSuspended, restartBackoff, callback, held, stopping };
     const action = `join the shard group ${path}`;
     let hasJoined = false;
     const join = async (session: Session): Promise<MembershipEnd | undefined> => {
@@ -187,8 +189,9 @@ export class Shards {
       retryTransient(() => join(session), { client, session, signal, action }),
     ).catch((error: unknown): MembershipEnd => {
       if (signal.aborted) return {};
-      throw error;
+      return { failure: { error } };
     });
+    await waitForShards(job, stopping.values(), failure);
     if (failure !== undefined) throw failure.error;
   }
 }
