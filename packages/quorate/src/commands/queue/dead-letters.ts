@@ -143,7 +143,7 @@ export function discardFailed(): Command {
   return setConnectedAction<[string, string[]], Options>(command, async (run, [path, named], { all, yes }) => {
     const { out, signal } = run;
     const { failed, ids: shown } = await select(run, path, named, all);
-    // Scripts written for earlier releases do not pass --yes.
+    // A script cannot respond to a question, so it needs no --yes.
     const mustAsk = all === true && yes !== true && shown.length > 0 && process.stdin.isTTY;
     const question = `Permanently delete ${itemCount(shown.length)} from the dead letters of ${safeLine(path)}?`;
     if (mustAsk && !(await confirm(run, question))) {
