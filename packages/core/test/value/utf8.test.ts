@@ -23,26 +23,29 @@ describe("text decoding", () => {
   });
 
   test.each([
-    ["at the first byte", Buffer.from("ü", "latin1"), "byte 1, line 1"],
-    ["after CRLF, LF and CR line endings", Buffer.from("a\r\nb\nc\rZürich", "latin1"), "byte 9, line 4"],
-    ["after a replacement character", Buffer.concat([Buffer.from("\ufffdü"), Buffer.of(0xff)]), "byte 6, line 1"],
-    ["in a truncated character", Buffer.from("1\n✓").subarray(0, 4), "byte 3, line 2"],
-    ["in a UTF-32 byte order mark", Buffer.from("\ufeff\u0000a\u0000", "utf16le"), "byte 1, line 1"],
-  ])("utf8() reports the position of invalid UTF-8 %s", (_where, data, location) => {
-    expect(() => utf8(data)).toThrow(`is not UTF-8 at ${location}`);
+    ["Latin-1", Buffer.from("Zürich", "latin1")],
+    ["a truncated character", Buffer.from("1\n✓").subarray(0, 4)],
+    ["UTF-32 with a byte order mark", Buffer.from("\ufeff\u0000a\u0000", "utf16le")],
+  ])("utf8() rejects %s", (_form, data) => {
+    expect(() => utf8(data)).toThrow(/^is not UTF-8$/);
+  });
+
+  test("utf8() with fatal: false replaces invalid bytes, and still decodes UTF-16", () => {
+    expect(utf8(Buffer.from("ü\n-", "latin1"), { fatal: false })).toBe("\ufffd\n-");
+    expect(utf8(bigEndian, { fatal: false })).toBe(text);
   });
 
   test("utf8() rejects truncated UTF-16", () => {
     expect(() => utf8(littleEndian.subarray(0, 5))).toThrow("is not valid UTF-16");
   });
 
-  test("Format.read() reports the position of invalid UTF-8 for json and text", () => {
+  test("Format.read() reports invalid UTF-8 for json and text", () => {
     for (const codec of ["json", "text"] as const) {
       const format = new Format(codecOf(codec, { op: "test", path: "/" }));
       expect(format.read(Buffer.from('{\n"a": "ü"}', "latin1"))).toEqual({
         kind: "invalid",
         reason: "undecodable",
-        issues: [{ message: "is not UTF-8 at byte 9, line 2", path: [] }],
+        issues: [{ message: "is not UTF-8", path: [] }],
       });
     }
   });

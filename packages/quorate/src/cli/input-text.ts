@@ -12,8 +12,9 @@ import { type InputLimit, readNamedFile } from "./input.ts";
 export function decodeText(bytes: Uint8Array, what: string): string {
   try {
     const data = decompress(bytes);
-    // Such bytes are valid UTF-8, but the NUL between every two letters is never intended.
-    if (isUnmarkedUtf16(data)) throw new TextError("is not UTF-8, but UTF-16 without a byte order mark");
+    // UTF-16 without its mark can be valid UTF-8, and would be stored with a NUL between every two letters.
+    if (data.subarray(0, 2).includes(0))
+      throw new TextError("has a NUL at its start, like UTF-16 without a byte order mark; save it as UTF-8");
     return utf8(data);
   } catch (cause) {
     if (!(cause instanceof TextError)) throw cause;
@@ -26,9 +27,4 @@ export async function readNamedText(path: string, what: string, limit?: InputLim
   const text = decodeText(await readNamedFile(path, what, limit), `${what} ${path}`);
   if (text.trim() === "") throw new UsageError(`${what} ${path} is empty`);
   return text;
-}
-
-function isUnmarkedUtf16(data: Uint8Array): boolean {
-  const start = Buffer.from(data.subarray(0, 4)).toString("latin1");
-  return /^(?:[^\0]\0){2}$|^(?:\0[^\0]){2}$/.test(start);
 }

@@ -76,11 +76,7 @@ function hasPrivateKey(pem: string): boolean {
  * because OpenSSL does not accept CR line endings.
  */
 function pemIn(bytes: Buffer): string {
-  try {
-    return utf8(bytes).replace(/\r+\n?/g, "\n");
-  } catch {
-    return bytes.toString("latin1").replace(/\r+\n?/g, "\n");
-  }
+  return utf8(bytes, { fatal: false }).replace(/\r+\n?/g, "\n");
 }
 
 /** DER starts with an ASN.1 SEQUENCE tag. */

@@ -89,7 +89,7 @@ test("config edit ignores Ctrl-C while the editor is open", async () => {
 test("config set and config edit reject text that is not UTF-8", async () => {
   const file = join(directory, "latin-1");
   await writeFile(file, Buffer.from('"é"', "latin1"));
-  const rejected = { status: 2, stderr: "quorate: the text is not UTF-8 at byte 2, line 1\n" };
+  const rejected = { status: 2, stderr: "quorate: the text is not UTF-8\n" };
   expect(await call(["config", "set", "/app", "--file", file], server)).toMatchObject(rejected);
   expect(await textNow()).toBe("1");
   await client.set("/app", await readFile(file));

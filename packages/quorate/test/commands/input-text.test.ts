@@ -76,9 +76,9 @@ describe.each(saved)("a file in %s", (_form, as) => {
   });
 });
 
-test("input in an undetectable encoding is rejected with its position, and nothing is written", async () => {
+test("input in an undetectable encoding is rejected, and nothing is written", async () => {
   const latin = await file(Buffer.from('{\r\n"city": "Zürich"}', "latin1"));
-  const rejected = { status: 2, stdout: "", stderr: "quorate: the text is not UTF-8 at byte 14, line 2\n" };
+  const rejected = { status: 2, stdout: "", stderr: "quorate: the text is not UTF-8\n" };
   for (const format of ["json", "yaml", "properties", "text"])
     expect(await call(["config", "set", "/latin", "--format", format, "--file", latin], server)).toEqual(rejected);
   const unmarked = await file(Buffer.from("city=Bern", "utf16le"));
@@ -89,14 +89,20 @@ test("input in an undetectable encoding is rejected with its position, and nothi
   const tree = await file(Buffer.from(exported(), "latin1"));
   expect(await call(["import", tree, "/latin"], server)).toMatchObject({
     status: 2,
-    stderr: `quorate: the export ${tree} is not UTF-8 at byte ${exported().indexOf("ü") + 1}, line 1\n`,
+    stderr: `quorate: the export ${tree} is not UTF-8\n`,
   });
   expect(await client.exists("/latin")).toBeUndefined();
   const identities = await file(Buffer.from("digest:me:x\ndigest:zoe:pässword", "latin1"));
   expect(await call(["ls", "--auth-file", identities], server)).toMatchObject({
     status: 2,
-    stderr: `quorate: the auth file ${identities} is not UTF-8 at byte 25, line 2\n`,
+    stderr: `quorate: the auth file ${identities} is not UTF-8\n`,
   });
+});
+
+test("config set stores text with a NUL after its start", async () => {
+  const args = ["config", "set", "/names", "--format", "text", "--file", await file("one\0two\0")];
+  expect(await call(args, server)).toMatchObject({ status: 0 });
+  expect(await textOf("/names")).toBe("one\0two\0");
 });
 
 test.each([
@@ -138,6 +144,7 @@ function runScript(...chunks: readonly Uint8Array[]): ReturnType<typeof call> {
 
 test.each([
   ["Latin-1", Buffer.from("create /garbled Zürich\n", "latin1")],
+  ["Latin-1, even if only a comment shows it", Buffer.from("create /garbled x # Zürich\n", "latin1")],
   ["UTF-16", Buffer.from("\ufeffcreate /garbled x\n", "utf16le")],
   ["UTF-16 without a byte order mark", Buffer.from("create /garbled x\n", "utf16le")],
   ["gzip", gzipSync("create /garbled x\n")],
@@ -146,9 +153,9 @@ test.each([
   expect(await client.exists("/garbled")).toBeUndefined();
 });
 
-test("shell accepts a byte order mark, a character in two chunks, and a comment in Latin-1", async () => {
+test("shell accepts a byte order mark, and a character in two chunks", async () => {
   const chunks = [...Buffer.from("\ufeffcreate /script Zürich")].map((byte) => Buffer.of(byte));
-  expect(await runScript(...chunks, Buffer.from(" # Zürich\r", "latin1"))).toMatchObject({ status: 0 });
+  expect(await runScript(...chunks, Buffer.from(" # Zürich\r"))).toMatchObject({ status: 0 });
   expect(await textOf("/script")).toBe("Zürich");
 });
 
