@@ -196,14 +196,46 @@ test("a lock's callback can pass on options with runTimeoutMs, which acquire() s
   await expect(mutex.acquire(options)).rejects.toThrow('has no option "runTimeoutMs"');
 });
 
-test("set() accepts the options object that create() has used, but never one with another write's condition", async () => {
+test("set() rejects an acl that create() has used, and writes nothing", async () => {
   const creating = { timeoutMs: 30_000, acl: openAcl };
   await client.create("/used", "1", creating);
-  await client.set("/used", "2", creating);
-  const writing = { timeoutMs: 30_000, version: 1 };
-  await client.set("/used", "3", writing);
-  const counter = new AtomicCounter(client, "/used", { layout: "text" });
-  await expect(counter.set(4, writing)).rejects.toThrow('has no option "version"');
+  await expect(client.set("/used", "2", creating)).rejects.toThrow('has no option "acl"');
+  expect(await client.exists("/used", creating)).toMatchObject({ version: 0 });
+});
+
+const resultCalls: readonly (readonly [call: string, name: string, value: unknown, run: (options: never) => unknown])[] = [
+  ["client.children()", "recursive", true, (options) => client.children(path, options)],
+  ["client.children()", "limit", 1, (options) => client.children(path, options)],
+  ["client.countDescendants()", "maxDepth", 1, (options) => client.countDescendants(path, options)],
+  ["client.get()", "retry", false, (options) => client.get(path, options)],
+  ["client.get()", "codec", "json", (options) => client.get(path, options)],
+  ["client.setAcl()", "recursive", true, (options) => client.setAcl(path, openAcl, options)],
+  ["client.delete()", "maxDepth", 1, (options) => client.delete(path, options)],
+  ["counter.get()", "initial", 5, (options) => new AtomicCounter(client, path).get(options)],
+  ["mutex.acquire()", "priority", 1, (options) => new Mutex(client, path).acquire(options)],
+  ["semaphore.acquire()", "limit", 1, (options) => new Semaphore(client, path, { limit: 2 }).acquire(options)],
+  ["queue.put()", "attempts", 3, (options) => new Queue(client, path).put(1, options)],
+  ["queue.putMany()", "id", "a", (options) => new Queue(client, path).putMany([1], options)],
+  ["registry.discover()", "version", "2", (options) => new ServiceRegistry(client).discover("orders", options)],
+];
+
+test.each(resultCalls)("%s rejects %s, which would change its result", async (_, name, value, run) => {
+  for (const shared of [{}, { timeoutMs: 30_000 }]) {
+    const calling = async (): Promise<unknown> => run({ ...shared, [name]: value } as never);
+    const message = expect.stringContaining(`has no option "${name}"`);
+    await expect(calling()).rejects.toMatchObject({ code: "INVALID_ARGUMENT", message });
+  }
+  expect(await client.exists(path)).toBeUndefined();
+});
+
+test("calls whose result recursive and parents do not change ignore them", async () => {
+  const creating = { timeoutMs: 30_000, parents: true };
+  const deleting = { timeoutMs: 30_000, recursive: true };
+  await client.create("/harmless/child", "1", creating);
+  await client.set("/harmless/child", "2", creating);
+  expect(await client.children("/harmless", creating)).toEqual(["child"]);
+  await client.delete("/harmless", deleting);
+  expect(await client.exists("/harmless", deleting)).toBeUndefined();
 });
 
 test("set() accepts a fetch Request as its options, although that has a mode property", async () => {

@@ -101,9 +101,9 @@ describe("the options of a custom recipe", () => {
     expect(check({ signal, flavour: "mint" }, ownNames)).toThrow('has no option "flavour"');
   });
 
-  it("are accepted by later calls after the recipe has validated them", () => {
+  it("are rejected by later calls after the recipe has validated them", () => {
     const options = { signal, flavour: "mint" };
     check(options, recipeNames)();
-    expect(check(options, ownNames)).not.toThrow();
+    expect(check(options, ownNames)).toThrow('has no option "flavour"');
   });
 });
