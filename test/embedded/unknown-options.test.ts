@@ -203,7 +203,12 @@ test("set() rejects an acl that create() has used, and writes nothing", async ()
   expect(await client.exists("/used", creating)).toMatchObject({ version: 0 });
 });
 
-const resultCalls: readonly (readonly [call: string, name: string, value: unknown, run: (options: never) => unknown])[] = [
+const resultCalls: readonly (readonly [
+  call: string,
+  name: string,
+  value: unknown,
+  run: (options: never) => unknown,
+])[] = [
   ["client.children()", "recursive", true, (options) => client.children(path, options)],
   ["client.children()", "limit", 1, (options) => client.children(path, options)],
   ["client.countDescendants()", "maxDepth", 1, (options) => client.countDescendants(path, options)],
