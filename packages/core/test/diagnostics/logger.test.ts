@@ -76,3 +76,12 @@ it.for<[string, (error: Error) => object]>([
   expect(logged).not.toContain("secret");
   expect(error).toHaveProperty("config");
 });
+
+it("a logger gets only a description of a cause that is a plain object", () => {
+  const warn = vi.fn();
+  const error = new Error("failed", { cause: { status: 401, authorization: "Bearer secret" } });
+  resolveLogger({ ...silentLogger, warn }).warn("the check failed", { error });
+  const logged = inspect(warn.mock.calls, { depth: null });
+  expect(logged).toContain("401");
+  expect(logged).not.toContain("secret");
+});
