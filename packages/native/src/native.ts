@@ -28,5 +28,5 @@ export function native(): Driver {
     capabilities,
     connect: (options, events) => new NativeConnection(binding, options, events),
   });
-  return { name: "native", capabilities, isRealTime: true, canCloseOnExit: true, open };
+  return { name: "native", capabilities, isRealTime: true, open };
 }

@@ -40,6 +40,8 @@ export function placeholderClient(): Client {
     capabilities,
     serverVersion: undefined,
     isClickHouseKeeper: false,
+    // Recipes read these before their first request.
+    executor: { chroot: { prefix: "" }, lateReads: 0 },
     drain: stop,
     close: stop,
     [Symbol.asyncDispose]: stop,

@@ -35,6 +35,7 @@ export class LiveActor {
         servers: [route.address],
         sessionTimeoutMs: options.sessionTimeoutMs ?? sessionTimeoutLimits.maxMs,
         attemptTimeoutMs: 3_000,
+        connectTimeoutMs: 15_000,
         readOnly: false,
         // Far above the server's limit, so that oversized requests reach the server.
         maxRequestBytes: 8 * 1024 * 1024,
@@ -49,6 +50,7 @@ export class LiveActor {
           this.sessionId = sessionId;
           this.#enter("connected");
         },
+        watchesDelayed: () => {},
         disconnected: () => this.#enter("connecting"),
         attemptFailed: () => {},
         expired: () => this.#enter("expired"),

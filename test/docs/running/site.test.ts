@@ -44,10 +44,6 @@ test("the API reference omits deprecated aliases and internal functions, and mar
   expect(pages.get(join(site, "classes/_quorate_lock.StripedLock.html"))).toContain("Deprecated");
 });
 
-test("the API reference has a name that only another import path has deprecated", () => {
-  expect(pages.get(join(site, "modules/_quorate_core_driver.html"))).toContain("errorFromServer");
-});
-
 test("the search index has the manual's sections, each with the anchor of its heading", () => {
   const [, data = ""] = readFileSync(join(site, "assets/search.js"), "utf8").split('"');
   const { rows }: { rows: { url: string }[] } = JSON.parse(inflateSync(Buffer.from(data, "base64")).toString());

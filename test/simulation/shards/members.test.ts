@@ -53,7 +53,7 @@ function scenario(title: string, play: (members: Members, world: World) => Promi
   it(title, () => simulate({ runs: 2 }, (world) => play(new Members(world), world)));
 }
 
-const defaultId = new Shards({ whenConnected() {} } as unknown as Client, path, { count: 1 }).id;
+const defaultId = new Shards({ driverName: "any" } as unknown as Client, path, { count: 1 }).id;
 let lastPid = 0;
 
 describe.each<[string, (name: string) => string | undefined]>([

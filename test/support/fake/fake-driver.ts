@@ -71,11 +71,13 @@ export class FakeSession implements DriverSession {
   readonly log: string[] = [];
   servers: readonly ServerAddress[];
   acknowledgedAt: number | undefined;
-  lastZxid: bigint | undefined = 10n;
+  readonly silentFrom: number | undefined = undefined;
+  readonly needsWriteBeforeLease: boolean = false;
+  lastZxid = 10n;
   closeCalls = 0;
   /** The options of the first `close()`. */
   closing: CloseOptions | undefined;
-  trying: ServerAddress | undefined;
+  allTrying: readonly ServerAddress[] = [];
   closedFor: Error | undefined;
   /** Resolves `close()`. Undefined before `close()`, and unless `slowToClose` is set. */
   finishClosing: (() => void) | undefined;
@@ -116,6 +118,18 @@ export class FakeSession implements DriverSession {
     return new Promise((resolve, reject) => this.added.push({ credential, resolve, reject }));
   }
 
+  holdLease(): () => void {
+    return () => {};
+  }
+
+  async sendHeartbeat(): Promise<boolean> {
+    return false;
+  }
+
+  closeAtExit(): Iterator<void> | undefined {
+    return undefined;
+  }
+
   setServers(servers: readonly ServerAddress[]): void {
     this.servers = servers;
   }
@@ -144,6 +158,7 @@ export class FakeSession implements DriverSession {
     this.#emit("connected", {
       sessionId: this.id,
       negotiatedTimeoutMs: this.options.sessionTimeoutMs,
+      safeTimeoutMs: info.negotiatedTimeoutMs ?? this.options.sessionTimeoutMs,
       server: this.servers[0] as ServerAddress,
       readOnly: false,
       ...info,
@@ -263,10 +278,10 @@ export class FakeSession implements DriverSession {
   }
 
   /** Emits in a microtask, after earlier rejections, as the wire driver does. */
-  #emit<Name extends keyof DriverEvents>(name: Name, ...details: Parameters<Required<DriverEvents>[Name]>): void {
+  #emit<Name extends keyof DriverEvents>(name: Name, ...details: Parameters<DriverEvents[Name]>): void {
     queueMicrotask(() => {
       if (this.#muted) return;
-      (this.#events[name] as (...details: Parameters<Required<DriverEvents>[Name]>) => void)(...details);
+      (this.#events[name] as (...details: Parameters<DriverEvents[Name]>) => void)(...details);
     });
   }
 }

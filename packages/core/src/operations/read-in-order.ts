@@ -13,10 +13,9 @@ export async function readInOrder<Results extends unknown[]>(
   sender: ZnodeOperations,
   reads: [...{ [Index in keyof Results]: () => Promise<Results[Index]> }],
 ): Promise<Results> {
-  // A test double of a client has no executor.
-  const before = sender["executor"]?.lateReads;
+  const before = sender["executor"].lateReads;
   const results: unknown[] = await Promise.all(reads.map((read) => read()));
-  if (sender["executor"]?.lateReads !== before)
+  if (sender["executor"].lateReads !== before)
     for (const [index, read] of reads.entries()) if (index > 0) results[index] = await read();
   return results as Results;
 }

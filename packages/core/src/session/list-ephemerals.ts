@@ -5,7 +5,7 @@ import { systemRandom } from "../runtime/random.ts";
 import { joinPath, parentPath, prefixesOf } from "../znode/path.ts";
 
 export interface EphemeralsLink extends Pick<Route, "request" | "capabilities" | "sessionId"> {
-  /** The highest zxid that the session has seen, if the driver reports it. */
+  /** The highest zxid that the session has seen. */
   readonly seenZxid?: bigint | undefined;
   /** The creates that a server may still apply late. */
   readonly lostCreates?: { add(path: string): void; mayCreate(path: string): boolean };

@@ -24,7 +24,6 @@ export function wireDriver(options: WireDriverOptions = {}): Driver {
   return {
     name: "wire",
     capabilities: allCapabilities,
-    canCloseOnExit: true,
     isRealTime: transport.isRealTime,
     open(session, events) {
       if (session.tls !== undefined) checkTls(transport, session.tls);

@@ -13,10 +13,17 @@ async function open(steps: () => Iterator<void> = function* () {}): Promise<Clie
   const driver: Driver = {
     name: fake.name,
     capabilities: fake.capabilities,
-    canCloseOnExit: true,
     open(options, events) {
       const server = { host: "zk", port: 2181 };
-      queueMicrotask(() => events.connected({ sessionId: 1n, negotiatedTimeoutMs: 600_000, server, readOnly: false }));
+      queueMicrotask(() =>
+        events.connected({
+          sessionId: 1n,
+          negotiatedTimeoutMs: 600_000,
+          safeTimeoutMs: 600_000,
+          server,
+          readOnly: false,
+        }),
+      );
       const acknowledgedAt = performance.now();
       return Object.assign(fake.open(options, events), { closeAtExit: steps, acknowledgedAt });
     },
@@ -85,12 +92,6 @@ test("an exit waits at most 500 ms for all clients together if no server respond
   exit();
   expect(waitedMs).toBeGreaterThan(0);
   expect(waitedMs).toBeLessThanOrEqual(500);
-});
-
-test("connect() rejects closeOnExit if the driver does not support it", async () => {
-  await expect(connect("zk", { driver: new FakeDriver(), closeOnExit: true })).rejects.toMatchObject({
-    code: "UNSUPPORTED",
-  });
 });
 
 test("an exit opens no socket for a transport with its own streams", () => {

@@ -70,7 +70,7 @@ describe("connect()", () => {
     const connecting = rejection(connect("zk1,[::2]:2182", { driver, connectTimeoutMs: 1_000 }));
     await flushMicrotasks();
     await driver.session.failAttempt(zk1, new Error("refused"));
-    driver.session.trying = zk2;
+    driver.session.allTrying = [zk2];
     await vi.advanceTimersByTimeAsync(1_000);
     const error = await connecting;
     expect(error).toMatchObject({
@@ -85,7 +85,7 @@ describe("connect()", () => {
     const again = rejection(connect("zk1", { driver, connectTimeoutMs: 1_000 }));
     await flushMicrotasks();
     await driver.session.failAttempt(zk1, new Error("refused"));
-    driver.session.trying = zk1;
+    driver.session.allTrying = [zk1];
     await vi.advanceTimersByTimeAsync(1_000);
     expect(await again).toMatchObject({ attempts: [{ server: "zk1:2181", cause: { message: "refused" } }] });
   });

@@ -281,17 +281,6 @@ describe.each(checkedWrites)("%s with a version", (op, call) => {
     expect(driver.session.log).toEqual([]);
   });
 
-  it("is not retried if the driver does not expose zxids", async () => {
-    const { client, driver } = opened;
-    driver.session.lastZxid = undefined;
-    const result = rejection(call(client));
-    await driver.session.disconnect();
-    await driver.session.connect();
-    await pause();
-    expect(await result).toMatchObject(unknown);
-    expect(driver.session.log).toHaveLength(1);
-  });
-
   it("rejects with the server's error if no response was lost", async () => {
     const { client, driver } = opened;
     const result = rejection(call(client));

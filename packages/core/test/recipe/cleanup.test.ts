@@ -53,7 +53,7 @@ describe("30 s after a failed deleteOwnNode(), the session", () => {
     const { session, tree } = opened.driver;
     tree.create(path, CreateMode.ephemeral, ownerId);
     const [stat] = await Promise.all([opened.client.exists(path), session.serve()]);
-    session.lastZxid = stat?.czxid;
+    session.lastZxid = stat?.czxid ?? 0n;
     const failing = rejection(deleteOwnNode(opened.client.session, path));
     await vi.advanceTimersByTimeAsync(0);
     await session.respondWithError(code);

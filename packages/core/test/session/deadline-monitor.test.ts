@@ -5,7 +5,7 @@ import { DeadlineMonitor } from "../../src/session/deadline-monitor.ts";
 import { resetClock } from "../../src/time/clock.ts";
 import { fakeTimersForEach } from "../support/open-core.ts";
 
-const info = { negotiatedTimeoutMs: 800, readOnly: false } as Connected;
+const info = { negotiatedTimeoutMs: 800, safeTimeoutMs: 800, readOnly: false } as Connected;
 const advance = (ms: number) => vi.advanceTimersByTimeAsync(ms);
 let monitor: DeadlineMonitor;
 
@@ -74,7 +74,7 @@ describe("checkIfOverdue()", () => {
   it("notices a shorter timeout after a reconnect", async () => {
     const { events } = open();
     await advance(300);
-    monitor.connected({ ...info, negotiatedTimeoutMs: 400 });
+    monitor.connected({ ...info, negotiatedTimeoutMs: 400, safeTimeoutMs: 400 });
     void monitor.checkIfOverdue();
     await advance(5);
     expect(events).toEqual(["passed"]);

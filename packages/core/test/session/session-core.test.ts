@@ -399,9 +399,7 @@ describe("the driver's state", () => {
   it("allTrying lists the servers of all attempts in progress", () => {
     const { core, session } = open();
     expect(core.allTrying).toEqual([]);
-    session.trying = first;
-    expect(core.allTrying).toEqual([first]);
-    Object.assign(session, { allTrying: [first, second] });
+    session.allTrying = [first, second];
     expect(core.allTrying).toEqual([first, second]);
   });
 

@@ -67,6 +67,7 @@ export function openCore({
     servers: [{ host: "zk", port: 2181 }],
     sessionTimeoutMs,
     attemptTimeoutMs: 1_000,
+    connectTimeoutMs: 15_000,
     readOnly: false,
     maxRequestBytes: 1_024,
     credentials: [],

@@ -243,7 +243,7 @@ describe("Reconnector", () => {
     const opened = open(network, { servers: listed(3), attemptTimeoutMs, connectTimeoutMs: 2_000 });
     await advance(600);
     expect(opened.session.allTrying).toHaveLength(3);
-    expect(opened.session.trying).toEqual(listed(3)[2]);
+    expect(opened.session.allTrying[0]).toEqual(listed(3)[2]);
     await advance(2_000);
     const causes = opened.events.all("attemptFailed").map(({ cause }) => cause.message);
     expect(causes.slice(0, 3)).toEqual([1, 2, 3].map((id) => `no connection to 10.0.0.${id} within 2000 ms`));

@@ -46,7 +46,7 @@ export async function springEntryAt(
   text: string,
   options: CallOptions,
 ): Promise<SpringEntry> {
-  const [, key] = /\/config\/[^/]+(\/[^/]+\/.+)/.exec(`${chrootOf(client) ?? ""}${path}`) ?? [];
+  const [, key] = /\/config\/[^/]+(\/[^/]+\/.+)/.exec(`${chrootOf(client)}${path}`) ?? [];
   if (key === undefined || text.trim().includes("\n") || formatsOfText(text).length > 0) return undefined;
   if ((await client.exists(historyPathOf(path), options)) !== undefined) return undefined;
   // Only Spring Boot's own property, for the root logger or a Java package.
@@ -55,7 +55,7 @@ export async function springEntryAt(
 
 /** Kafka's controller parses every child of `brokers/topics` and `brokers/ids`. Only Kafka has `brokers/seqid`. */
 async function isKafkaEntry(client: Client, path: string, options: CallOptions): Promise<boolean> {
-  if (!/\/brokers\/(topics|ids)\/[^/]+$/.test(`${chrootOf(client) ?? ""}${path}`)) return false;
+  if (!/\/brokers\/(topics|ids)\/[^/]+$/.test(`${chrootOf(client)}${path}`)) return false;
   const directory = parentPath(path);
   // This chroot hides `seqid`.
   if (directory === "/") return true;

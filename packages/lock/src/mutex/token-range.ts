@@ -62,7 +62,7 @@ export class TokenRange {
     await this.#reserved;
     // Read the zxid before the listing, which is at least as recent. A contender that is missing from the listing then
     // has a higher czxid.
-    const seen = seenZxid(this.#session) ?? this.#end;
+    const seen = seenZxid(this.#session);
     const names = await retryInSession(this.#session, () => this.#session.children(directory));
     const contenders = sortContenders(names, marker, ...others);
     const ownIndex = contenders.findIndex(({ name }) => name === this.#name);

@@ -50,6 +50,7 @@ function scripted(...steps: readonly Step[]) {
   };
   const fake = {
     driverName: "scripted",
+    executor: { lateReads: 0 },
     session: {},
     sync: async (_: string, options?: { quorum?: boolean }) => void (lastSync = options?.quorum ? "quorum" : "plain"),
     exists: async () => (await respond("exists")).stat,

@@ -9,7 +9,7 @@ import type { MemoryNetwork } from "./memory-network.ts";
 export type RecordedEvent = {
   [Name in keyof DriverEvents]-?: {
     readonly name: Name;
-    readonly details: Parameters<Required<DriverEvents>[Name]>[0];
+    readonly details: Parameters<DriverEvents[Name]>[0];
   };
 }[keyof DriverEvents];
 
@@ -17,6 +17,7 @@ export type RecordedEvent = {
 export class Recorder implements DriverEvents {
   readonly log: RecordedEvent[] = [];
   connected = this.#recorder("connected");
+  watchesDelayed = (): void => {};
   disconnected = this.#recorder("disconnected");
   attemptFailed = this.#recorder("attemptFailed");
   expired = this.#recorder("expired");
@@ -27,13 +28,12 @@ export class Recorder implements DriverEvents {
     return this.log.map(({ name }) => name);
   }
 
-  all<Name extends keyof DriverEvents>(name: Name): Parameters<Required<DriverEvents>[Name]>[0][] {
+  all<Name extends keyof DriverEvents>(name: Name): Parameters<DriverEvents[Name]>[0][] {
     return this.log.filter((event) => event.name === name).map(({ details }) => details as never);
   }
 
-  #recorder<Name extends keyof DriverEvents>(name: Name): Required<DriverEvents>[Name] {
-    return ((details: never) =>
-      void this.log.push({ name, details } as never)) as unknown as Required<DriverEvents>[Name];
+  #recorder<Name extends keyof DriverEvents>(name: Name): DriverEvents[Name] {
+    return ((details: never) => void this.log.push({ name, details } as never)) as unknown as DriverEvents[Name];
   }
 }
 
@@ -60,6 +60,7 @@ export function open(
     servers: oneServer,
     sessionTimeoutMs: 6000,
     attemptTimeoutMs: 1000,
+    connectTimeoutMs: 15_000,
     readOnly: false,
     maxRequestBytes: 1_048_575,
     credentials: [],
