@@ -1,8 +1,8 @@
 // @ts-check
-/** A TypeDoc plugin that selects the API reference: one module for each public import path, without deprecated aliases. */
+/** A TypeDoc plugin that selects the API reference: one module for each public import path. */
 import { readdirSync, readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { Application, Comment, Converter, ReflectionKind, TypeScript } from "typedoc";
+import { Application, Comment, Converter, ReflectionKind } from "typedoc";
 
 const packages = resolve(import.meta.dirname, "../../packages");
 /** Only Quorate's own packages import these. */
@@ -17,8 +17,7 @@ function entryPoints() {
       const name = manifest.name + subpath.slice(1);
       if (source === undefined || hidden.includes(name)) return [];
       const description = subpath === "." ? manifest.description : undefined;
-      // "./recipe" is last: removing its deprecated aliases would also remove those names from later modules.
-      const rank = name === "@quorate/core" ? 0 : ({ ".": 1, "./recipe": 3 }[subpath] ?? 2);
+      const rank = name === "@quorate/core" ? 0 : subpath === "." ? 1 : 2;
       return { name, description, rank, file: join(packages, directory, source).replaceAll("\\", "/") };
     });
   });
@@ -41,18 +40,6 @@ export function load(app) {
       if (symbol === undefined || entry === undefined) throw new Error(`module ${module.name} has no entry point`);
       module.name = entry.name;
       if (entry.description !== undefined) module.comment ??= new Comment([{ kind: "text", text: entry.description }]);
-      // TypeDoc ignores the tags of an export specifier, so it would show such an alias as current.
-      for (const { name, declarations = [] } of context.programs[0]?.getTypeChecker().getExportsOfModule(symbol) ??
-        []) {
-        const child = module.getChildByName([name]);
-        if (child !== undefined && declarations.some(isDeprecatedAlias)) context.project.removeReflection(child);
-      }
     }
   });
-}
-
-/** @param {TypeScript.Declaration} node */
-function isDeprecatedAlias(node) {
-  if (node.getSourceFile().fileName.endsWith("deprecated.ts")) return true;
-  return TypeScript.isExportSpecifier(node) && TypeScript.getJSDocDeprecatedTag(node) !== undefined;
 }

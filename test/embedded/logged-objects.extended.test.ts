@@ -5,7 +5,7 @@ import { batched } from "@quorate/core/internal";
 import { createInspector } from "@quorate/inspector";
 import { LeaderLatch } from "@quorate/leader";
 import { EphemeralNode, Group, watchAlive } from "@quorate/liveness";
-import { MultiLock, Mutex, ReadWriteLock, Semaphore, StripedLock } from "@quorate/lock";
+import { MultiLock, Mutex, ReadWriteLock, Semaphore } from "@quorate/lock";
 import { ServiceRegistry } from "@quorate/registry";
 import { DubboRegistry } from "@quorate/registry/dubbo";
 import { createDispatcher } from "@quorate/registry/undici";
@@ -25,7 +25,6 @@ import { EmbeddedServer } from "@quorate/testing";
 import { pino } from "pino";
 import { expect, test } from "vitest";
 import { failureOf } from "../support/failures.ts";
-import { captureWarnings } from "../support/process/process-warnings.ts";
 
 const auth = { scheme: "digest", username: "orders", password: "made-up-password" } as const;
 const entry = digestAcl(auth.username, auth.password);
@@ -100,11 +99,6 @@ const objects: Readonly<Record<string, (client: Client) => unknown>> = {
   "a MultiLock or its lease": (client) => use(new MultiLock(client, [path, "/b"]), (it) => it.acquire()),
   "a ReadWriteLock or its lease": (client) => use(new ReadWriteLock(client, path), (it) => it.read.acquire()),
   "a Semaphore or its lease": (client) => use(new Semaphore(client, path, { limit: 2 }), (it) => it.acquire()),
-  "a StripedLock or its stripe": (client) => {
-    captureWarnings(/QUORATE_STRIPED_LOCK/);
-    // oxlint-disable-next-line typescript/no-deprecated -- it is still supported
-    return use(new StripedLock(client, path, { stripes: 2 }), (it) => it.of("key"));
-  },
   "a LeaderLatch or its term": (client) => run(new LeaderLatch(client, path)),
   "Shards or a shard": (client) => run(new Shards(client, path, { count: 1 })),
   "a Schedule or its run": (client) => run(new Schedule(client, path, { every: "1s" })),

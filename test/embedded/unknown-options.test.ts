@@ -3,7 +3,7 @@ import { type Client, connect, openAcl } from "@quorate/core";
 import { createInspector } from "@quorate/inspector";
 import { LeaderLatch } from "@quorate/leader";
 import { EphemeralNode, Group, watchAlive } from "@quorate/liveness";
-import { MultiLock, Mutex, ReadWriteLock, Semaphore, StripedLock } from "@quorate/lock";
+import { MultiLock, Mutex, ReadWriteLock, Semaphore } from "@quorate/lock";
 import { ServiceRegistry } from "@quorate/registry";
 import { createDispatcher } from "@quorate/registry/undici";
 import { Shards } from "@quorate/shards";
@@ -19,7 +19,6 @@ import {
 } from "@quorate/sync";
 import { EmbeddedServer, FaultProxy, LocalCluster, TestZooKeeper, ZooKeeperEnsemble } from "@quorate/testing";
 import { beforeEach, expect, test } from "vitest";
-import { captureWarnings } from "../support/process/process-warnings.ts";
 import { zookeeperForFile } from "../support/zookeeper.ts";
 
 let server: EmbeddedServer;
@@ -28,10 +27,6 @@ let client: Client;
 zookeeperForFile(async (zookeeper) => {
   server = zookeeper.server;
   client = await zookeeper.open();
-});
-
-beforeEach(() => {
-  captureWarnings(/QUORATE_STRIPED_LOCK/);
 });
 
 const path = "/a";
@@ -46,8 +41,6 @@ const calls: readonly (readonly [meant: string, wrong: string, call: (options: n
   ["onRevoke", "onRevoked", (options) => new Mutex(client, path).run(() => {}, options)],
   ["timeoutMs", "timeout", (options) => new Mutex(client, path).holder(options)],
   ["lockDelayMs", "lockDelay", (options) => new MultiLock(client, [path], options)],
-  // oxlint-disable-next-line typescript/no-deprecated -- it is still supported
-  ["stripes", "stripe", (options) => new StripedLock(client, path, options)],
   ["onSuspended", "onSuspend", (options) => new ReadWriteLock(client, path, options)],
   ["timeoutMs", "timeout", (options) => new ReadWriteLock(client, path).read.acquire(options)],
   ["limit", "limits", (options) => new Semaphore(client, path, options)],
@@ -135,18 +128,13 @@ const safetyCalls: readonly (readonly [
   value: unknown,
   run: (options: never) => unknown,
 ])[] = [
-  ["client.set()", "ifVersion", 0, (options) => client.set(path, "", options)],
   ["client.set()", "acl", openAcl, (options) => client.set(path, "", options)],
   ["client.set()", "mode", "ephemeral", (options) => client.set(path, "", options)],
   ["client.set()", "with", () => {}, (options) => client.set(path, "", options)],
-  ["client.delete()", "ifVersion", 0, (options) => client.delete(path, options)],
-  ["client.setAcl()", "ifVersion", 0, (options) => client.setAcl(path, openAcl, options)],
   ["client.create()", "version", 0, (options) => client.create(path, "", options)],
   ["client.get()", "quorum", true, (options) => client.get(path, options)],
-  ["transaction.set()", "ifVersion", 0, (options) => client.transaction().set(path, "", options)],
   ["transaction.commit()", "version", 0, (options) => client.transaction().create(path).commit(options)],
   ["counter.set()", "version", 0, (options) => new AtomicCounter(client, path).set(1, options)],
-  ["value.set()", "ifVersion", 0, (options) => new SharedValue(client, path).set(1, options)],
   ["value.update()", "version", 0, (options) => new SharedValue(client, path, { initial: 0 }).update(() => 1, options)],
   ["barrier.set()", "mode", "ephemeral", (options) => new Barrier(client, path).set(options)],
   ["barrier.remove()", "version", 0, (options) => new Barrier(client, path).remove(options)],

@@ -74,7 +74,7 @@ async function failsOnlyWithMutant(runner, test) {
     const control = await runner.run([test], { isMutated: false, timeoutMs });
     if (control.status === "survived") {
       const scaledMs = shortTimeoutMs + 3 * (performance.now() - startedAt);
-      // The test may pass only once in a thread, as that of a deprecation warning does.
+      // The test may pass only once in a thread, as that of a one-time warning does.
       if (timeoutMs === longTimeoutMs) await runner.restart();
       return (await runner.run([test], { isMutated: true, timeoutMs: scaledMs })).status === "killed";
     }

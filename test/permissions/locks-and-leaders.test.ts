@@ -1,17 +1,12 @@
 import type { Client, Lease } from "@quorate/core";
 import { LeaderLatch } from "@quorate/leader";
-import { MultiLock, Mutex, ReadWriteLock, Semaphore, StripedLock } from "@quorate/lock";
+import { MultiLock, Mutex, ReadWriteLock, Semaphore } from "@quorate/lock";
 import { beforeEach, describe, expect, test, vi } from "vitest";
 import { type AnyLease } from "../support/any-lease.ts";
 import { eventually } from "../support/eventually.ts";
-import { captureWarnings } from "../support/process/process-warnings.ts";
 import { identities } from "./support/identities.ts";
 
 const scene = identities();
-
-beforeEach(() => {
-  captureWarnings(/QUORATE_STRIPED_LOCK/);
-});
 
 interface Recipe {
   /** Directories below the test's path that all identities need access to. */
@@ -35,11 +30,6 @@ const recipes: Readonly<Record<string, Recipe>> = {
   MultiLock: {
     directories: ["one", "two"],
     acquire: (client, path) => new MultiLock(client, [`${path}/one`, `${path}/two`]).acquire(),
-  },
-  StripedLock: {
-    directories: ["000000"],
-    // oxlint-disable-next-line typescript/no-deprecated -- it is still supported
-    acquire: (client, path) => new StripedLock(client, path, { stripes: 1 }).acquire("key"),
   },
   LeaderLatch: { acquire: term },
 };

@@ -21,7 +21,6 @@ const exempt = {
     /^((Dubbo)?Registration\.open|LeasedItem\.(abortWhileHeld|deliver|deadLetterInvalid|failedCall|holdOf|isDeclined|leaseOf|timeOut))$/,
   ],
   isReExportedFromCore: [/^Client\./],
-  isDeprecatedAndOnlyDelegates: [/^(StripedLock\.\w+|FailedItems\.putBack|LeasedItem\.setAside)$/],
 };
 
 afterEach(() => {

@@ -1,7 +1,6 @@
 /** Internal: the building blocks that `@quorate/native` shares with the default driver. Any release may change them. */
 
 export { allCapabilities, neededCapabilities } from "./driver/capabilities.ts";
-export * from "./driver-deprecated.ts";
 export { errorFromServer } from "./errors/server-errors.ts";
 export { checkSupport } from "./errors/unsupported.ts";
 export { now } from "./time/clock.ts";

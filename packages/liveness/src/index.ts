@@ -8,7 +8,6 @@ export {
   type NodeState,
 } from "@quorate/core/internal";
 export { EphemeralNode, type KeepOptions } from "@quorate/core/recipe";
-export * from "./deprecated.ts";
 export type { GroupEvent, Member } from "./group.ts";
 export { Group } from "./group.ts";
 export type { LifeStatus, Liveness } from "./liveness-tracker.ts";

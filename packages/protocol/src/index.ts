@@ -11,7 +11,6 @@ export {
   watchEventTypes,
   Xid,
 } from "./codes.ts";
-export * from "./deprecated.ts";
 export { EncodingError, ProtocolError, QuorateError, type QuorateErrorDetails, redactUrls } from "./errors.ts";
 export { defaultMaxFrameBytes, FrameDecoder } from "./frame-decoder.ts";
 export type { Codec, Fields, RecordCodec, VectorCodec } from "./jute.ts";

@@ -124,11 +124,6 @@ test.each([0, -1])("config set --version -1 writes nothing to a znode at version
   expect(await client.exists(path)).toMatchObject({ version });
 });
 
-test("set() checks the version that a recipe of an earlier release passes", async () => {
-  const options = { version: undefined, [Symbol.for("@quorate/storedVersion")]: 7 };
-  await expect(client.set(path, "{}", options)).rejects.toMatchObject({ code: "BAD_VERSION" });
-});
-
 test("restoreConfigVersion() returns false for a copy whose history has a negative version", async () => {
   startAt(-5);
   await quorate("config", "set", path, textOf(1));

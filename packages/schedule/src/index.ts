@@ -1,6 +1,5 @@
 export { type CallOptions, Client, type Lease, type LeaseTransaction } from "@quorate/core";
 export type { InvalidReason, ValueIssue } from "@quorate/core/internal";
-export * from "./deprecated.ts";
 export type { MisfirePolicy } from "./next-step.ts";
 export { pauseSchedule, resumeSchedule, TriggerLimitError, triggerSchedule } from "./operations.ts";
 export { firstPendingRun } from "./pending-run.ts";

@@ -6,7 +6,6 @@ export {
   type LeaseTransaction,
   type SuspendedPolicy,
 } from "@quorate/core";
-export * from "./deprecated.ts";
 export type { ShardsOptions, ShardsRecoveryOptions, ShardsRunOptions } from "./options.ts";
 export { type Ownership, readOwnership, type ShardOwner, watchOwnership } from "./owners.ts";
 export { decodeMember, decodePlan, type MemberInfo, type Plan, type Reservation } from "./plan.ts";

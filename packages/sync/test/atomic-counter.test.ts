@@ -3,7 +3,6 @@ import { zookeeperTest } from "@quorate/testing/vitest";
 import { beforeEach, describe, expect } from "vitest";
 import { eventually } from "../../../test/support/eventually.ts";
 import { failureOf } from "../../../test/support/failures.ts";
-import { captureWarnings } from "../../../test/support/process/process-warnings.ts";
 import { AtomicCounter, CounterDataError, type CounterLayout, CounterOverflowError } from "../src/index.ts";
 
 /** A leaked watch fails the test. */
@@ -176,21 +175,6 @@ describe("AtomicCounter under contention", () => {
     const afters = results.flat().sort((a, b) => Number(a - b));
     expect(afters).toEqual(Array.from({ length: 100 }, (_, index) => BigInt(index + 1)));
     await Promise.all(clients.map((one) => one.close()));
-  });
-
-  test("the deprecated promoteAfter and lockPath warn once and have no effect", async ({ zookeeper }) => {
-    const warnings = captureWarnings(/./);
-    await using client = await zookeeper.connect();
-    await using other = await zookeeper.connect();
-    const options = { promoteAfter: 1, lockPath: `${path}-turns` };
-    const counters = [client, other].map((who) => new AtomicCounter(who, path, options));
-    const work = counters.map(async (counter) => {
-      for (let round = 0; round < 20; round++) await counter.increment();
-    });
-    await Promise.all(work);
-    expect(await counters[0]?.get()).toBe(40n);
-    expect(await client.exists(`${path}-turns`)).toBeUndefined();
-    expect(warnings).toEqual(["QUORATE_COUNTER_TURNS"]);
   });
 });
 

@@ -1,4 +1,3 @@
-export * from "./deprecated.ts";
 export type { DropReason } from "./embedded/connection/statistics.ts";
 export { EmbeddedServer, type EmbeddedServerStats } from "./embedded/embedded-server.ts";
 export type { FailureMatch, FailureMoment } from "./embedded/faults.ts";

@@ -36,9 +36,9 @@ function isHidden(node: ts.Node): boolean {
   if (ts.isBlock(node) || flags & ts.ModifierFlags.NonPublicAccessibilityModifier) return true;
   if (ts.isConstructorDeclaration(node) && internalConstructors.test(node.parent.name?.text ?? "")) return true;
   // The two sides of a read-write lock need these members of each other.
-  if (/^(holds|owners|holdNested|holdBehind)$/.test(name?.getText() ?? "") && isInModeLock(node)) return true;
+  if (/^(holds|owners|holdNested)$/.test(name?.getText() ?? "") && isInModeLock(node)) return true;
   if (name !== undefined && ts.isPrivateIdentifier(name)) return true;
-  return ts.getJSDocTags(node).some(({ tagName }) => tagName.text === "internal" || tagName.text === "deprecated");
+  return ts.getJSDocTags(node).some(({ tagName }) => tagName.text === "internal");
 }
 
 /** The named types of Quorate that appear in a declaration, including the members that it inherits. */

@@ -44,22 +44,20 @@ function stall(from: Member, to: Member): () => void {
 }
 
 describe("if the holder's follower is cut off", () => {
-  test.each(leaseRecipes.filter(({ name }) => name !== "StripedLock"))(
-    "the lease of $name ends before its session",
-    ({ create }) =>
-      simulate(runs(3), async (world) => {
-        const { ensemble, follower, client, other } = await setUp(world);
-        const lease = await new Promise<Held>((resolve) => {
-          create(client, { onSuspended: "hold-until-deadline" })
-            .run((held) => new Promise(() => resolve(held)))
-            .catch(() => {});
-        });
-        const atExpiry = await outlivesSession(client, other, lease);
-        await world.run(20_000 + Math.random() * 2_000);
-        expect(isHeld(lease)).toBe(true);
-        ensemble.partition([follower.id]);
-        expect(await atExpiry()).toBe(false);
-      }),
+  test.each(leaseRecipes)("the lease of $name ends before its session", ({ create }) =>
+    simulate(runs(3), async (world) => {
+      const { ensemble, follower, client, other } = await setUp(world);
+      const lease = await new Promise<Held>((resolve) => {
+        create(client, { onSuspended: "hold-until-deadline" })
+          .run((held) => new Promise(() => resolve(held)))
+          .catch(() => {});
+      });
+      const atExpiry = await outlivesSession(client, other, lease);
+      await world.run(20_000 + Math.random() * 2_000);
+      expect(isHeld(lease)).toBe(true);
+      ensemble.partition([follower.id]);
+      expect(await atExpiry()).toBe(false);
+    }),
   );
 
   test("a holder that has waited for its lock, and keeps reading, loses it before the next holder starts", () =>

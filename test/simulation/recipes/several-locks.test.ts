@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { MultiLock, Mutex, StripedLock } from "@quorate/lock";
+import { MultiLock, Mutex } from "@quorate/lock";
 import { connected, quick } from "../support/connected.ts";
 import { Holds } from "../support/holds.ts";
 import { leavesBehind } from "../support/left-behind.ts";
@@ -74,34 +74,4 @@ scenario("many mutexes stay exclusive when one client batches their requests", 1
     assert.deepEqual(one.clashes(), [], path);
     one.assertOrder();
   }
-});
-
-const keys = ["ann", "bob", "cy", "dee"];
-
-scenario("a striped lock has at most one holder for each key", 15, async (world) => {
-  const zookeeper = world.ensemble(quick);
-  const holds = new Map(keys.map((key) => [key, new Holds(world)]));
-  const served = new Holds(world);
-  let isOver = false;
-  for (const name of names) {
-    world.process(name, async () => {
-      await using client = await connected(zookeeper);
-      // oxlint-disable-next-line typescript/no-deprecated -- it is still supported
-      const lock = new StripedLock(client, "/users", { stripes: 3 });
-      const workThrough = async (): Promise<void> => {
-        while (!isOver) {
-          const key = keys[Math.floor(Math.random() * keys.length)] as string;
-          await using lease = await lock.acquire(key);
-          await holds.get(key)?.act(name, lease);
-          await served.act(name, lease, { ms: 0 });
-        }
-      };
-      await Promise.all([workThrough(), workThrough()]);
-    });
-  }
-  await throughStorm(world);
-  await eventually(world, () => served.assertTurnOf(names));
-  isOver = true;
-  await leavesBehind(world, zookeeper);
-  for (const [key, one] of holds) assert.deepEqual(one.clashes(), [], key);
 });

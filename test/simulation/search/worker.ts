@@ -16,10 +16,10 @@ export interface Result {
 
 // Ctrl-C reaches the whole process group. The parent stops its workers after they have reported.
 process.on("SIGINT", () => {});
-/** A process warning, such as one about leaked listeners, also counts as a violation. Deprecation warnings do not. */
+/** A process warning, such as one about leaked listeners, also counts as a violation. */
 let warning: Error | undefined;
 process.on("warning", (one) => {
-  if (one.name !== "DeprecationWarning") warning ??= one;
+  warning ??= one;
 });
 const scenarios = await loadScenarios();
 

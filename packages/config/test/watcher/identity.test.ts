@@ -30,21 +30,24 @@ async function copy(from: string, to: string): Promise<void> {
 }
 
 describe("set()", () => {
-  test.each(["version", "ifVersion"])("writes only if the znode has the version in the %s option", async (name) => {
+  test("writes only if the znode has the given version", async () => {
     await using config = await ConfigWatcher.open(client, path);
-    await config.set(2, { [name]: 0, timeoutMs: 30_000 });
-    await expect(config.set(3, { [name]: 0, timeoutMs: 30_000 })).rejects.toMatchObject({ code: "BAD_VERSION" });
+    await config.set(2, { version: 0, timeoutMs: 30_000 });
+    await expect(config.set(3, { version: 0, timeoutMs: 30_000 })).rejects.toMatchObject({ code: "BAD_VERSION" });
     expect(await stored()).toBe("2");
   });
 
-  test.each([{ version: 0, ifVersion: 1 }, { version: -1 }, { version: "0" }, { version: null }, { version: {} }])(
-    "rejects %j before it writes",
-    async (options) => {
-      await using config = await ConfigWatcher.open(client, path);
-      await expect(config.set(2, options as never)).rejects.toMatchObject({ code: "INVALID_ARGUMENT" });
-      expect(await stored()).toBe("1");
-    },
-  );
+  test.each([
+    { ifVersion: 0, timeoutMs: 30_000 },
+    { version: -1 },
+    { version: "0" },
+    { version: null },
+    { version: {} },
+  ])("rejects %j before it writes", async (options) => {
+    await using config = await ConfigWatcher.open(client, path);
+    await expect(config.set(2, options as never)).rejects.toMatchObject({ code: "INVALID_ARGUMENT" });
+    expect(await stored()).toBe("1");
+  });
 
   test("rejects a version object of a znode that was recreated with the same number", async () => {
     await using config = await ConfigWatcher.open(client, path);

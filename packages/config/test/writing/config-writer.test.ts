@@ -203,11 +203,10 @@ test.for(conditionalOps)("%s() rejects a version unless it identifies the znode'
   }),
 );
 
-test.for(["version", "ifVersion"])("set() names the option and its value if %s is -1", (name) =>
+test("set() names the option and its value if version is -1", () =>
   withLaggingFollower({}, async ({ config }) => {
-    await expect(config.set(2, { [name]: -1 })).rejects.toThrow(new RegExp(`\\b${name} must be .+, got -1`));
-  }),
-);
+    await expect(config.set(2, { version: -1 })).rejects.toThrow(/\bversion must be .+, got -1/);
+  }));
 
 test("set() rejects a Map whose entries would be lost", () =>
   withLaggingFollower({}, async ({ config, client }) => {

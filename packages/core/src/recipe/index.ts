@@ -24,7 +24,6 @@ export {
   TypedValue,
   type TypedValueOptions,
 } from "./compare-and-set/typed-value.ts";
-export * from "./deprecated.ts";
 export { type KeepOptions } from "./keep-alive/options.ts";
 export { EphemeralNode, keepAlive } from "./keep-alive.ts";
 export { CompositeLease } from "./lease/composite-lease.ts";

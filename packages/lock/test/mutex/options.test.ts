@@ -11,8 +11,6 @@ it.each([
   [{ lockDelayMs: -1 }, "lock", "lockDelayMs must be"],
   [{ extraLockPatterns: "x" }, "lock", "extraLockPatterns must be an array of non-empty strings"],
   [{ extraLockPatterns: ["x", ""] }, "lock", "extraLockPatterns[1] must be a non-empty string"],
-  [{ admit: [5] }, "lock", "admit[0] must be a non-empty string"],
-  [{ admit: [], extraLockPatterns: [] }, "lock", "cannot be used together"],
   [{ handOff: 1 }, "new Mutex", "handOffs"],
 ])("new Mutex() throws for the options %j", (options, op, message) => {
   const error = { code: "INVALID_ARGUMENT", op, path: "/l", message: expect.stringContaining(message) };
@@ -29,9 +27,9 @@ it.each(["holder", "revoke"] as const)("%s() rejects an unknown option", async (
   await expect(served<unknown>(mutexOf(a)[op]({ timeout: 1 } as never))).rejects.toMatchObject({ op, path: "/l" });
 });
 
-it.each(["extraLockPatterns", "admit"])("acquire() waits for a contender that matches %s", async (option) => {
+it("acquire() waits for a contender that matches extraLockPatterns", async () => {
   tree.create("/l/x__lock__", CreateMode.ephemeralSequential, 7n);
-  expect(await stateOf(new Mutex(a.client, "/l", { [option]: ["__lock__"] }).acquire())).toBe("pending");
+  expect(await stateOf(new Mutex(a.client, "/l", { extraLockPatterns: ["__lock__"] }).acquire())).toBe("pending");
 });
 
 it.each([

@@ -316,17 +316,4 @@ describe("dead letters", () => {
     await item.ack();
     await expectEmpty(client, path);
   });
-
-  test("the deprecated setAside() and putBack() work like deadLetter() and retry()", async ({ zookeeper }) => {
-    await using client = await zookeeper.connect();
-    const queue = new Queue<string>(client, path);
-    await queue.put("a");
-    // oxlint-disable-next-line typescript/no-deprecated -- tests the alias
-    await (await taken(queue)).setAside();
-    const [failed] = await queue.failed.list();
-    // oxlint-disable-next-line typescript/no-deprecated -- tests the alias
-    await queue.failed.putBack(failed?.id ?? "");
-    expect(await drained(queue, 1)).toEqual(["a"]);
-    await expectEmpty(client, path);
-  });
 });

@@ -158,8 +158,6 @@ test.for<[string, (item: QueueItem<number>) => Promise<void>, string]>([
   ["an invalid release()", (item) => item.release({ delayMs: -3 }), "invalid option"],
   ["an invalid deadLetter()", async (item) => item.deadLetter({ reason: 5 as never }), "invalid option"],
   ["an aborted deadLetter()", (item) => item.deadLetter({ signal: AbortSignal.abort() }), "abort"],
-  // oxlint-disable-next-line typescript/no-deprecated -- the alias must behave the same
-  ["an aborted setAside()", (item) => item.setAside({ signal: AbortSignal.abort() }), "abort"],
 ])("run() fails the attempt if the callback catches the error of %s", async ([, decline, reason]) => {
   const { queue, finish } = await started([1], (item) => decline(item).catch(() => {}), { maxAttempts: 1 });
   await finish();

@@ -2,7 +2,7 @@ import { connect } from "@quorate/core";
 import { expect, test } from "vitest";
 import { EmbeddedServer } from "../../src/index.ts";
 
-test.for(["close", "stop", Symbol.asyncDispose] as const)(
+test.for(["close", Symbol.asyncDispose] as const)(
   "EmbeddedServer's %s disconnects the clients and frees the port",
   async (method) => {
     const server = await EmbeddedServer.start();

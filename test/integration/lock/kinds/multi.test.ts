@@ -1,10 +1,8 @@
-/* oxlint-disable typescript/no-deprecated -- tests StripedLock, which is still supported */
 import { type Client, connect, digestAcl } from "@quorate/core";
-import { MultiLock, Mutex, StripedLock } from "@quorate/lock";
+import { MultiLock, Mutex } from "@quorate/lock";
 import { beforeEach, describe, expect, inject, test } from "vitest";
 import { eventually } from "../../../support/eventually.ts";
 import { failureOf } from "../../../support/failures.ts";
-import { captureWarnings } from "../../../support/process/process-warnings.ts";
 import { useLockFixture } from "../../../support/recipes/lock-fixture.ts";
 import { childrenAt, contendersAt, queued, waitForContenders } from "../../../support/recipes/lock-queue.ts";
 
@@ -17,10 +15,6 @@ let root: string;
 
 useLockFixture((scene) => {
   ({ one, two, observer, root } = scene);
-});
-
-beforeEach(() => {
-  captureWarnings(/QUORATE_STRIPED_LOCK/);
 });
 
 const paths = (...names: readonly string[]): string[] => names.map((name) => `${root}/${name}`);
@@ -143,7 +137,6 @@ describe("MultiLock", () => {
     });
     const options = { extraLockPatterns: ["__lock__"] };
     expect(await new MultiLock(one, paths("a", "b"), options).tryAcquire()).toBeUndefined();
-    expect(await new StripedLock(one, `${root}/s`, { ...options, stripes: 1 }).ofAll(["x"]).tryAcquire()).toBeDefined();
     const waiting = await queued(observer, `${root}/b`, () => new MultiLock(one, paths("a", "b"), options).acquire());
     expect(waiting.isHeld()).toBe(false);
     await observer.delete(kazoo.path);
@@ -165,33 +158,5 @@ describe("MultiLock", () => {
 
   test.each([[[]], [["/a", "/a"]], [["/a", "b"]]])("the constructor throws for the paths %j", (locks) => {
     expect(() => new MultiLock(one, locks)).toThrow(expect.objectContaining({ code: "INVALID_ARGUMENT" }));
-  });
-});
-
-describe("StripedLock", () => {
-  test("of() maps a key to the same lock in every client", async () => {
-    const [here, there] = [one, two].map((client) => new StripedLock(client, `${root}/s`, { stripes: 8 }));
-    const keys = Array.from({ length: 200 }, (_, index) => `key ${index} ä`);
-    expect(keys.map((key) => here?.of(key).path)).toEqual(keys.map((key) => there?.of(key).path));
-    expect(new Set(keys.map((key) => here?.of(key).path)).size).toBe(8);
-    // The published test vector of FNV-1a: 0xbf9cf968.
-    expect(new StripedLock(one, "/s", { stripes: 1_000_000 }).of("foobar").path).toBe("/s/735720");
-    const lease = await here?.acquire("key 1");
-    expect(await there?.tryAcquire("key 1")).toBeUndefined();
-    await lease?.release();
-    expect(await there?.run("key 1", () => "ran")).toBe("ran");
-  });
-
-  test("ofAll() locks each stripe once for several keys", async () => {
-    const striped = new StripedLock(one, `${root}/s`, { stripes: 2 });
-    const lease = await striped.ofAll(["a", "b", "c", "d", "e", "f", "g"]).acquire();
-    expect(lease.fencingTokens.size).toBe(2);
-    await lease.release();
-  });
-
-  test.each([0, 1.5, 1_000_001, Number.NaN])("the constructor throws for %d stripes", (stripes) => {
-    expect(() => new StripedLock(one, "/s", { stripes })).toThrow(
-      expect.objectContaining({ code: "INVALID_ARGUMENT" }),
-    );
   });
 });

@@ -1,10 +1,9 @@
 import type { Client, Lease } from "@quorate/core";
-import { MultiLock, Mutex, StripedLock } from "@quorate/lock";
+import { MultiLock, Mutex } from "@quorate/lock";
 import { beforeEach, describe, expect, test } from "vitest";
 import { text } from "../../../support/bytes.ts";
 import { eventually } from "../../../support/eventually.ts";
 import { failureOf } from "../../../support/failures.ts";
-import { captureWarnings } from "../../../support/process/process-warnings.ts";
 import { useLockFixture } from "../../../support/recipes/lock-fixture.ts";
 import { childrenAt, contendersAt, queued, waitForContenders } from "../../../support/recipes/lock-queue.ts";
 
@@ -16,10 +15,6 @@ let path: string;
 useLockFixture((scene) => {
   ({ one, two, observer } = scene);
   path = `${scene.root}/lock`;
-});
-
-beforeEach(() => {
-  captureWarnings(/QUORATE_STRIPED_LOCK/);
 });
 
 const contenderNames = (): Promise<readonly string[]> => contendersAt(observer, path);
@@ -225,16 +220,7 @@ describe("handOffs", () => {
       });
       const options = { handOffs } as never;
       expect(() => new Mutex(one, path, options)).toThrow(invalid);
-      // oxlint-disable-next-line typescript/no-deprecated -- it is still supported
-      expect(() => new StripedLock(one, path, { stripes: 2, ...(options as object) })).toThrow(invalid);
       expect(() => new MultiLock(one, [path], { handOffs: 2 } as never)).toThrow(invalid);
     },
   );
-
-  test("StripedLock accepts handOffs, and its ofAll() still works", async () => {
-    // oxlint-disable-next-line typescript/no-deprecated -- it is still supported
-    const lock = new StripedLock(one, path, { stripes: 1, handOffs: 32 });
-    await Promise.all(["a", "b", "c"].map((key) => lock.run(key, (lease) => lease.assertHeld())));
-    await lock.ofAll(["a", "b"]).run((lease) => lease.assertHeld());
-  });
 });

@@ -178,9 +178,6 @@ describe("holder() and queue()", () => {
     { id: 7 },
     { extraLockPatterns: "x" },
     { extraLockPatterns: [""] },
-    { extraLockPatterns: [], admit: [] },
-    { admit: "x" },
-    { admit: [""] },
     { lockDelayMs: -1 },
     { lockDelayMs: Number.NaN },
   ])("the constructor throws for %j", (options) => {
@@ -189,12 +186,12 @@ describe("holder() and queue()", () => {
 });
 
 describe("foreign contenders", () => {
-  test.each(["extraLockPatterns", "admit"])("block acquire() only if their marker is listed in %s", async (option) => {
+  test("block acquire() only if their marker is listed in extraLockPatterns", async () => {
     const kazoo = await observer.create(`${path}/5a0c__lock__`, "kazoo", {
       mode: "ephemeral-sequential",
       parents: true,
     });
-    const admitting = new Mutex(one, path, { [option]: ["__lock__"] });
+    const admitting = new Mutex(one, path, { extraLockPatterns: ["__lock__"] });
     await (await new Mutex(two, path).acquire({ timeoutMs: 10_000 })).release();
     expect(await admitting.tryAcquire()).toBeUndefined();
     expect(await admitting.holder()).toMatchObject({ id: "kazoo", path: kazoo.path });

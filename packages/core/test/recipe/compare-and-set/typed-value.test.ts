@@ -1,4 +1,3 @@
-/* oxlint-disable typescript/no-deprecated -- tests the deprecated names */
 import { expect, test } from "vitest";
 import { InvalidValueError, TypedValue } from "../../../src/recipe/compare-and-set/typed-value.ts";
 import { builtInCodecs } from "../../../src/value/codecs.ts";
@@ -8,11 +7,11 @@ class InvalidError extends InvalidValueError {
   readonly code = "SHARED_VALUE_INVALID";
 }
 
-test("TypedValue still supports the deprecated standIn, written() and refusal()", async () => {
+test("TypedValue reads its fallback, encodes a value, and builds the recipe's error", async () => {
   const format = new Format(builtInCodecs.json);
-  const typed = new TypedValue(undefined as never, "/a", { format, standIn: 5, InvalidError });
+  const typed = new TypedValue(undefined as never, "/a", { format, fallback: 5, InvalidError });
   expect(await typed.read(undefined, "get")).toEqual({ kind: "value", value: 5, isStored: false });
-  expect(await typed.written(1, "set")).toMatchObject({ data: Buffer.from("1"), value: 1 });
-  const error = typed.refusal("the value is invalid", { kind: "invalid", reason: "schema", issues: [] }, "set");
+  expect(await typed.encode(1, "set")).toMatchObject({ data: Buffer.from("1"), value: 1 });
+  const error = typed.invalidError("the value is invalid", { kind: "invalid", reason: "schema", issues: [] }, "set");
   expect(error).toMatchObject({ message: "set /a: the value is invalid", reason: "schema" });
 });
