@@ -13,7 +13,7 @@ test.each(["semaphore", "group of shards"])("each call of a burst rejects at the
     if (kind === "semaphore") await new Semaphore(other, "/work", { limit: 1 }).acquire();
     else new Shards(other, "/work", { count: 1 }).run(({ signal }) => untilAborted(signal)).catch(() => {});
     await world.run("15s");
-    const before = await other.children("/work");
+    const before = new Set(await other.children("/work"));
 
     const mutex = new Mutex(client, "/work");
     const calls: Promise<string>[] = [];
@@ -22,6 +22,6 @@ test.each(["semaphore", "group of shards"])("each call of a burst rejects at the
       await pause(1);
     }
     expect(new Set(await Promise.all(calls))).toEqual(new Set(["INVALID_ARGUMENT"]));
-    expect(await other.children("/work")).toEqual(before);
+    expect(new Set(await other.children("/work"))).toEqual(before);
   });
 });

@@ -10,7 +10,8 @@ export interface QuorateModuleOptions extends ConnectOptions {
    * The total time in milliseconds that shutdown waits for `client.drain()`, for decorated methods, and for the
    * client's other locks and taken items (without a signal, at most 3 s for those). After that, the module logs what is
    * still running or held and closes the client, which aborts the leases. A registered instance keeps serving for the
-   * first half of this time, at most for 5 s. Default 28,000, as in `client.shutdown()`.
+   * first half of this time, at most for 5 s. Default 28,000, as in `client.shutdown()`, or 10,000 for an
+   * `app.close()` without a signal.
    *
    * A lock without a decorator is awaited only until it is this old. A locked method that starts during that wait can
    * add up to this time again. If an older method still runs when half of this time is left, its lease's signal aborts.
@@ -33,7 +34,7 @@ export interface QuorateOptionsFactory {
 
 export interface ResolvedOptions {
   readonly servers: string | readonly string[];
-  readonly shutdownTimeoutMs: number;
+  readonly shutdownTimeoutMs: number | undefined;
   readonly connectOptions: ConnectOptions;
 }
 
@@ -47,10 +48,11 @@ export function resolveOptions(options: QuorateModuleOptions): ResolvedOptions {
   if (typeof options !== "object" || options === null) {
     throw new InvalidArgumentError(`options must be an object, got ${typeof options}`, context);
   }
-  const { servers, shutdownTimeoutMs = 28_000, logger = defaultLogger(), ...others } = options;
+  const { servers, shutdownTimeoutMs, logger = defaultLogger(), ...others } = options;
   if (typeof servers !== "string" && !Array.isArray(servers))
     throw invalidArgument("servers", "a connect string or an array of servers", servers, context);
-  checkNumber("shutdownTimeoutMs", shutdownTimeoutMs, { min: 0, max: Number.POSITIVE_INFINITY }, context);
+  if (shutdownTimeoutMs !== undefined)
+    checkNumber("shutdownTimeoutMs", shutdownTimeoutMs, { min: 0, max: Number.POSITIVE_INFINITY }, context);
   return { servers, shutdownTimeoutMs, connectOptions: { ...others, logger } };
 }
 

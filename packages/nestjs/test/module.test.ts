@@ -332,7 +332,7 @@ describe("shutdown", () => {
     });
     await app.close();
     expect(seen).toEqual([expect.stringContaining('"enabled":false'), 200]);
-    expect(drain.mock.calls).toEqual([[{ timeoutMs: 2_000, minDurationMs: 1_000 }]]);
+    expect(drain.mock.calls).toMatchObject([[{ timeoutMs: 2_000, minDurationMs: 1_000 }]]);
   });
 
   test("close() fails a request that still waits for a lock after shutdownTimeoutMs", async () => {

@@ -1,7 +1,7 @@
 import { Module, type Type } from "@nestjs/common";
 import { type NestApplicationContext, NestFactory } from "@nestjs/core";
 import { pause, untilAborted } from "@quorate/core/internal";
-import { currentLease, QuorateModule, RunAsLeader, WithLock } from "@quorate/nestjs";
+import { currentLease, QuorateModule, RunAsLeader, RunOnSchedule, WithLock } from "@quorate/nestjs";
 import { simulate } from "@quorate/testing/simulation";
 import { expect, test } from "vitest";
 
@@ -60,4 +60,64 @@ test("shutdown aborts the signal of an old locked method, and waits for its last
   await replace(Worker);
   const stop = ["last step", "LEASE_LOST", "database closes"];
   expect(events).toEqual([...stop, ...stop]);
+});
+
+test.each([
+  ["leader", RunAsLeader("/job")],
+  ["scheduled", RunOnSchedule("/job", { every: "1s" })],
+])("shutdown lets a locked method finish its last step if a %s method awaits it", async (_, job) => {
+  const events: string[] = [];
+  class Reporter {
+    @job
+    report(): Promise<void> {
+      return this.write();
+    }
+
+    @WithLock("/lock")
+    async write(): Promise<void> {
+      await untilAborted(currentLease().signal);
+      await pause(2_000);
+      currentLease().assertHeld();
+      events.push("last step");
+    }
+  }
+  await replace(Reporter);
+  expect(events).toEqual(["last step", "last step"]);
+});
+
+class StuckLeader {
+  @RunAsLeader("/leader")
+  lead(): Promise<void> {
+    return new Promise(() => {});
+  }
+}
+
+class StuckHolder {
+  onApplicationBootstrap(): void {
+    this.work().catch(() => {});
+  }
+
+  @WithLock("/lock")
+  work(): Promise<void> {
+    return new Promise(() => {});
+  }
+}
+
+test.each([
+  [undefined, 10, StuckLeader, undefined],
+  [undefined, 10, StuckHolder, undefined],
+  ["SIGTERM", 28, StuckLeader, undefined],
+  ["SIGTERM", 28, StuckHolder, undefined],
+  [undefined, 40, StuckLeader, 40_000],
+])("close(%s) waits %i s for %o with shutdownTimeoutMs %s", async (signal, seconds, provider, shutdownTimeoutMs) => {
+  await simulate({ seed: 1 }, async (world) => {
+    const { connectString: servers } = world.ensemble();
+    @Module({ imports: [QuorateModule.forRoot({ servers, shutdownTimeoutMs, logger: false })], providers: [provider] })
+    class App {}
+    const app = await NestFactory.createApplicationContext(App, { logger: false, abortOnError: false });
+    await world.run("1s");
+    const startedAt = Date.now();
+    await (app as NestApplicationContext).close(signal);
+    expect(Math.round((Date.now() - startedAt) / 1_000)).toBe(seconds);
+  });
 });
