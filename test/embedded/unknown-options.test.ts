@@ -18,7 +18,7 @@ import {
   WorkerId,
 } from "@quorate/sync";
 import { EmbeddedServer, FaultProxy, LocalCluster, TestZooKeeper, ZooKeeperEnsemble } from "@quorate/testing";
-import { beforeEach, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { zookeeperForFile } from "../support/zookeeper.ts";
 
 let server: EmbeddedServer;

@@ -68,7 +68,7 @@ describe("if the holder's follower is cut off", () => {
       await world.run("20s");
       await first.release();
       const lease = await waiting;
-      setInterval(() => client.exists("/").catch(() => {}), 200);
+      setInterval(() => void client.exists("/").catch(() => {}), 200);
       ensemble.partition([follower.id]);
       await new Mutex(other, "/lock").acquire();
       expect(isHeld(lease)).toBe(false);
@@ -158,7 +158,7 @@ test("a holder that keeps writing loses its lock first if its follower's link st
     const { leader, follower, client, other } = await setUp(world);
     const lease = await new Mutex(client, "/lock").acquire();
     const next = new Mutex(other, "/lock").acquire();
-    setInterval(() => client.set("/", null).catch(() => {}), 100);
+    setInterval(() => void client.set("/", null).catch(() => {}), 100);
     await world.run(2_000 + Math.random() * 2_000);
     const endStall = stall(leader, follower);
     await world.run(1_500 + Math.random() * 2_000);
@@ -226,7 +226,7 @@ test("a holder that keeps writing keeps its lock through repeated stalls of its 
   simulate(runs(3), async (world) => {
     const { leader, follower, client } = await setUp(world);
     const lease = await new Mutex(client, "/lock").acquire();
-    setInterval(() => client.set("/", null).catch(() => {}), 100);
+    setInterval(() => void client.set("/", null).catch(() => {}), 100);
     for (let count = 0; count < 10; count++) {
       const endStall = stall(leader, follower);
       await world.run("3s");

@@ -1,6 +1,6 @@
 import { type Client, connect, digestAcl } from "@quorate/core";
 import { MultiLock, Mutex } from "@quorate/lock";
-import { beforeEach, describe, expect, inject, test } from "vitest";
+import { describe, expect, inject, test } from "vitest";
 import { eventually } from "../../../support/eventually.ts";
 import { failureOf } from "../../../support/failures.ts";
 import { useLockFixture } from "../../../support/recipes/lock-fixture.ts";

@@ -1,6 +1,6 @@
 import type { Client, Lease } from "@quorate/core";
 import { MultiLock, Mutex } from "@quorate/lock";
-import { beforeEach, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { text } from "../../../support/bytes.ts";
 import { eventually } from "../../../support/eventually.ts";
 import { failureOf } from "../../../support/failures.ts";
