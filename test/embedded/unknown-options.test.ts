@@ -209,6 +209,12 @@ const resultCalls: readonly (readonly [
   ["semaphore.acquire()", "limit", 1, (options) => new Semaphore(client, path, { limit: 2 }).acquire(options)],
   ["queue.put()", "attempts", 3, (options) => new Queue(client, path).put(1, options)],
   ["queue.putMany()", "id", "a", (options) => new Queue(client, path).putMany([1], options)],
+  ["client.delete()", "limit", 1, (options) => client.delete(path, options)],
+  ["failed.deleteAll()", "limit", 1, (options) => new Queue(client, path).failed.deleteAll(options)],
+  ["failed.deleteAll()", "id", "a", (options) => new Queue(client, path).failed.deleteAll(options)],
+  ["failed.retryAll()", "delayMs", 1, (options) => new Queue(client, path).failed.retryAll(options)],
+  ["value.set()", "path", "a", (options) => new SharedValue(client, path).set(1, options)],
+  ["value.update()", "schema", {}, (options) => new SharedValue(client, path, { initial: 0 }).update(() => 1, options)],
   ["registry.discover()", "version", "2", (options) => new ServiceRegistry(client).discover("orders", options)],
 ];
 
@@ -229,6 +235,15 @@ test("calls whose result recursive and parents do not change ignore them", async
   expect(await client.children("/harmless", creating)).toEqual(["child"]);
   await client.delete("/harmless", deleting);
   expect(await client.exists("/harmless", deleting)).toBeUndefined();
+});
+
+test("a job can pass the options of its queue's run() on, and progress() ignores an acl", async () => {
+  const options = { timeoutMs: 30_000, concurrency: 2, itemTimeoutMs: 30_000 };
+  const queue = new Queue(client, "/forwarded");
+  await queue.put(1, options);
+  const creating = { timeoutMs: 30_000, acl: openAcl };
+  await queue.progress(creating);
+  expect(await queue.size(options)).toBe(1);
 });
 
 test("set() accepts a fetch Request as its options, although that has a mode property", async () => {
