@@ -1,5 +1,11 @@
-import { type DecodedSize, type DecodeResult, Format, isPromise, type MaybePromise } from "@quorate/core/internal";
-import { recordOrigins } from "./class-instances.ts";
+import {
+  type DecodedSize,
+  type DecodeResult,
+  Format,
+  isPromise,
+  type MaybePromise,
+  recordOrigins,
+} from "@quorate/core/internal";
 import { type ConfigCodec } from "./codecs.ts";
 
 /** A format that records the origins of the instances in its values. */

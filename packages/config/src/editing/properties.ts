@@ -1,5 +1,4 @@
-import type { Syntax } from "./syntax.ts";
-import { type Child, scalarAt } from "./syntax.ts";
+import { type Child, type Syntax, scalarAt } from "@quorate/core/internal";
 
 type DotProperties = typeof import("dot-properties");
 

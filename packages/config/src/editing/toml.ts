@@ -1,9 +1,15 @@
 import { types } from "node:util";
-import { isRecord } from "../values.ts";
-import { Reader } from "./brackets.ts";
-import { EditError } from "./errors.ts";
-import { lineAfter, lineBegin } from "./splices.ts";
-import type { Child, Extent, Span, Syntax } from "./syntax.ts";
+import {
+  type Child,
+  EditError,
+  type Extent,
+  isRecord,
+  lineAfter,
+  lineBegin,
+  Reader,
+  type Span,
+  type Syntax,
+} from "@quorate/core/internal";
 
 type SmolToml = typeof import("smol-toml");
 

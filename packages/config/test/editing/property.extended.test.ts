@@ -1,7 +1,7 @@
+import { isSame } from "@quorate/core/internal";
 import { describe, expect, test } from "vitest";
 import { Seeded } from "../../../../test/faults/support/seeded.ts";
 import { loadCodec } from "../../src/codecs.ts";
-import { isSame } from "../../src/editing/same.ts";
 import { type Documents, drawDocument } from "../support/documents.ts";
 import { updated } from "../support/updated.ts";
 

@@ -1,5 +1,5 @@
+import { copyOf, isMutable, sharedValue } from "@quorate/core/internal";
 import { describe, expect, test } from "vitest";
-import { copyOf, isMutable, sharedValue } from "../../src/values.ts";
 
 const date = new Date(0);
 const value = {

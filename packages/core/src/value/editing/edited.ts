@@ -1,4 +1,7 @@
-import { decompress, type Format, nextImmediate, utf8 } from "@quorate/core/internal";
+import { nextImmediate } from "../../time/timers.ts";
+import { type Format } from "../format.ts";
+import { decompress } from "../gzip.ts";
+import { utf8 } from "../utf8.ts";
 import { edit, type Path, type Strategy } from "./editor.ts";
 import { EditError } from "./errors.ts";
 import { inexactNumbers } from "./exact-numbers.ts";

@@ -1,5 +1,7 @@
 import { types } from "node:util";
-import { type DecodeResult, type Format, findDroppedEntries, type Invalid } from "@quorate/core/internal";
+import { findDroppedEntries } from "../../dropped-entries.ts";
+import { type DecodeResult, type Format } from "../../format.ts";
+import { type Invalid } from "../../issues.ts";
 import { isRecord, isReference, treeOf } from "../../values.ts";
 import type { Path } from "../editor.ts";
 import { EditError, UnknownFormError } from "../errors.ts";

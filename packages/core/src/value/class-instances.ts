@@ -1,5 +1,5 @@
 import { isDeepStrictEqual, types } from "node:util";
-import { isPlainObject } from "@quorate/core/internal";
+import { isPlainObject } from "../runtime/realm.ts";
 import { fieldsOf, instancesIn, isReference, isShared } from "./values.ts";
 
 /** What an object shows without a call of its getters, which may change it. */
