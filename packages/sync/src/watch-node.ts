@@ -1,5 +1,5 @@
-import { type Client, type Znode } from "@quorate/core";
-import { peekState, retryIdempotent } from "@quorate/core/internal";
+import { type CachedNode, type Client, type NodeCache, type Znode } from "@quorate/core";
+import { Notifier, peekState, retryIdempotent } from "@quorate/core/internal";
 import { ignoreNoNode, readNewest } from "@quorate/core/recipe";
 
 /**
@@ -7,30 +7,57 @@ import { ignoreNoNode, readNewest } from "@quorate/core/recipe";
  * while the consumer was busy. States never go backwards, even if the connected server lags, unless the ensemble was
  * rebuilt and its zxids restarted. Retries transient errors, across sessions. Ends, and removes its watch,
  * when the signal aborts or the client is closed.
+ *
+ * @throws NoAuthError once the znode is found unreadable. The server sends no events for it, so a cache polls.
  */
 export async function* watchNode(
   client: Client,
   path: string,
   signal: AbortSignal,
 ): AsyncGenerator<Znode | undefined, void, undefined> {
-  // One read covers any number of buffered events.
-  const watch = client.watch(path, { mode: "node", signal, bufferSize: 1 });
-  const events = watch[Symbol.asyncIterator]();
+  let cache: NodeCache | undefined;
   let last: { readonly node: Znode | undefined } | undefined;
   try {
-    // A read before the watch is armed could miss a change.
-    await watch.ready;
-    do {
-      const newest = last?.node?.stat.mzxid;
-      const node = await retryIdempotent(client, () => read(client, path, { newest, signal }), signal);
+    cache = await client.cache(path, { mode: "node", unreadable: true, signal });
+    for await (const cached of latestStates(cache)) {
+      const newest = last?.node?.stat.mzxid ?? -1n;
+      const isTrusted = cached !== undefined && cached.unreadable !== true && cached.stat.mzxid >= newest;
+      const node = isTrusted
+        ? cached
+        : await retryIdempotent(client, () => read(client, path, { newest, signal }), signal);
       if (last !== undefined && isSame(node, last.node)) continue;
       last = { node };
       yield node;
-    } while ((await events.next()).done !== true);
+    }
   } catch (error) {
     if (peekState(client) !== "closed") throw error;
   } finally {
-    void watch.close();
+    void cache?.close();
+  }
+}
+
+/** Yields the cached znode, and again after changes. Unlike `changes()`, it buffers no data for a slow consumer. */
+async function* latestStates(cache: NodeCache): AsyncGenerator<CachedNode | undefined, void, undefined> {
+  const notifier = new Notifier();
+  let end: { readonly error: Error | undefined } | undefined;
+  const notifyOfChanges = async (): Promise<void> => {
+    for await (const _ of cache.changes()) notifier.notify();
+  };
+  // `ended` has the same error.
+  notifyOfChanges().catch(() => {});
+  void cache.ended.then((error) => {
+    end = { error };
+    notifier.notify();
+  });
+  let revision: number | undefined;
+  for (;;) {
+    if (end?.error !== undefined) throw end.error;
+    if (end !== undefined) return;
+    if (revision === cache.revision) await notifier.wait();
+    else {
+      revision = cache.revision;
+      yield cache.get();
+    }
   }
 }
 
@@ -38,7 +65,7 @@ export async function* watchNode(
 async function read(
   client: Client,
   path: string,
-  { newest = -1n, signal }: { readonly newest: bigint | undefined; readonly signal: AbortSignal },
+  { newest, signal }: { readonly newest: bigint; readonly signal: AbortSignal },
 ): Promise<Znode | undefined> {
   const callOptions = { signal, timeoutMs: Number.POSITIVE_INFINITY };
   const node = await ignoreNoNode(client.get(path, callOptions));
