@@ -4,7 +4,7 @@ import { describe, expect, test } from "vitest";
 import * as z from "zod";
 import { builtInCodecs } from "../../src/value/codecs.ts";
 import { Format } from "../../src/value/format.ts";
-import { formatIssue, safeIssues, type ValueIssue } from "../../src/value/issues.ts";
+import { formatIssue, loggedIssues, safeIssues, type ValueIssue } from "../../src/value/issues.ts";
 
 const { json } = builtInCodecs;
 
@@ -86,3 +86,50 @@ test.each([
 test("safeIssues() says that a withheld message may quote the value", () => {
   expect(safeIssues([{ message: "must be >0" }], 0)[0]?.message).toContain("may quote");
 });
+
+const decoded = (text: string): string => Buffer.from(text, "base64").toString();
+
+test.each([
+  ["valibot, after base64", v.pipe(v.string(), v.transform(decoded), v.email()), "aHVudGVyMg==", "hunter2"],
+  ["arktype, after base64", type("string").pipe(decoded, type("string.email")), "aHVudGVyMg==", "hunter2"],
+  [
+    "zod, in upper case",
+    z
+      .string()
+      .toUpperCase()
+      .refine(() => false, { error: ({ input }) => `${String(input)}?` }),
+    "hunter",
+    "HUNTER",
+  ],
+  ["zod, short with punctuation", z.number({ error: ({ input }) => `got "${String(input)}"` }), "a!b", "a!b"],
+])("validate() withholds a message that quotes the received value: %s", async (_, schema, value, secret) => {
+  const result = await new Format<unknown>(json, schema).validate(value);
+  expect(result.kind).toBe("invalid");
+  expect(JSON.stringify(result)).not.toContain(secret);
+});
+
+test.each([
+  ["valibot", v.pipe(v.string(), v.minLength(8))],
+  ["arktype", type("string>=8")],
+])("validate() keeps the message of %s that gives only a length", async (_, schema) => {
+  expect(JSON.stringify(await new Format<unknown>(json, schema).validate("qqqqq"))).not.toContain("withheld");
+});
+
+test.each([
+  ["a zod record", z.record(z.string(), z.object({ rate: z.number() }))],
+  ["a valibot record", v.record(v.string(), v.object({ rate: v.number() }))],
+  ["an arktype record", type({ "[string]": { rate: "number" } })],
+  ["a strict zod object", z.strictObject({})],
+  ["a strict valibot object", v.strictObject({})],
+  ["a strict arktype object", type({ "+": "reject" })],
+])("the issue of %s shows * for a key that looks generated", async (_, schema) => {
+  const result = await new Format<unknown>(json, schema).validate({ tok_9f8e7d6c5b4a: { rate: null } });
+  const issues = result.kind === "invalid" ? result.issues : [];
+  expect(issues.map(formatIssue).join()).toContain("*");
+  expect(issues.map(formatIssue).join() + JSON.stringify(loggedIssues(issues))).not.toContain("9f8e");
+});
+
+test.each(["s3Bucket", "oauth2ClientId", "maxConcurrentRequestsPerUpstreamHost", "eu-west-1"])(
+  "formatIssue() names the ordinary key %s",
+  (key) => expect(formatIssue({ path: [key, 0], message: "is missing" })).toBe(`${key}.0: is missing`),
+);
