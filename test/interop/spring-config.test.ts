@@ -205,9 +205,9 @@ describe.skipIf(missing("Spring Cloud Zookeeper") !== undefined)("Spring", () =>
     expect(await spring.call("app.logLevel", "com.acme")).toBe("WARN");
   });
 
-  test("the repair that config set prints for a map of booleans lets an application start again", async () => {
+  test("the repair that config set --keep prints for a map of booleans lets an application start again", async () => {
     await store({ [feature]: "false" });
-    const warning = await configSet(feature, "true");
+    const warning = await configSet(feature, "true", "--keep", "20");
     await expect(start(inFile)).rejects.toThrow("Could not bind properties to 'Shop.Properties'");
     await repair(warning);
     await start(inFile);
@@ -221,7 +221,7 @@ describe.skipIf(missing("Spring Cloud Zookeeper") !== undefined)("Spring", () =>
     };
     await store({ "orders/app/labels/team": "red" });
     await start(inFile);
-    const warning = await configSet("orders/app/labels/team", "blue");
+    const warning = await configSet("orders/app/labels/team", "blue", "--keep", "20");
     expect(await labels()).toContainEqual(expect.stringContaining("red"));
     await repair(warning);
     expect(new Set(await labels())).toEqual(new Set(["", "blue"]));

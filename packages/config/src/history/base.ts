@@ -61,9 +61,13 @@ export function outcomeOf(id: string, before: HistoryBase, current: HistoryBase)
   // If the history was deleted, the record of an applied write was deleted with it.
   if (before.head !== undefined && current.head?.stat.czxid !== before.head.stat.czxid) return { kind: "unknown" };
   if (isSameWrite(current.node?.stat, before.node?.stat)) return { kind: "not-applied" };
-  // If a record of the same age is still there, an applied write would have its record too. Another writer may keep
-  // fewer versions.
+  // If a record of the same age is still there, an applied write would have its record too, unless that was dropped as
+  // a duplicate. Another writer may keep fewer versions.
+  const entryAt = nextEntry(before.records, before.entries);
+  const ownEntry = entryAt(versionsOf(before).length - before.records.length);
   const [oldest] = current.records;
-  const isWhole = oldest !== undefined && oldest.entry <= nextEntry(before.records, before.entries)(0);
+  const successor = current.records.find(({ entry }) => entry >= ownEntry);
+  const mayBeDropped = successor !== undefined && successor.entry !== ownEntry;
+  const isWhole = oldest !== undefined && oldest.entry <= entryAt(0) && !mayBeDropped;
   return { kind: isWhole ? "overtaken" : "unknown" };
 }

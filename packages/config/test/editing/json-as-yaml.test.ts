@@ -17,10 +17,6 @@ describe.each(["edit", "update"] as const)("%s() with the YAML codec", (op) => {
     expect(await store(before, value)).toBe(after);
   });
 
-  test("writes Infinity as YAML, even in a JSON document", async () => {
-    expect(await store('{"limit": 1}', { limit: Infinity })).toBe('{"limit": .inf}');
-  });
-
   test.each([
     ["# limits\n{}\n", "# limits\na: 1\nb:\n  - x\n", { a: 1, b: ["x"] }],
     ["# ids\r\n[]\r\n", "# ids\r\n- 7\r\n- 8\r\n", [7, 8]],

@@ -128,3 +128,14 @@ test("edit-config starts no history among Kafka's topics, and configVersions() s
   await inspection.change({ do: "edit-config", path, text: "[1]", version: 0 });
   expect([await textAt(path), await client.children("/kafka/brokers/topics")]).toEqual(["[1]", ["config"]]);
 });
+
+test("edit-config rejects new ambiguous YAML, and roll-back-config restores it", async () => {
+  const path = await stored("a: off");
+  await inspection.change({ do: "edit-config", path, text: "a: false", version: 0 });
+  const rejected = { code: "CHANGE_REFUSED", message: expect.stringContaining("line 1; write true or false") };
+  await expect(inspection.change({ do: "edit-config", path, text: "a: off", version: 1 })).rejects.toMatchObject(
+    rejected,
+  );
+  await inspection.change({ do: "roll-back-config", path, version: 0 });
+  expect(await textAt(path)).toBe("a: off");
+});

@@ -212,7 +212,7 @@ describe("config diff", () => {
   });
 });
 
-describe("a value that starts with an exclamation mark", () => {
+describe("ambiguous YAML", () => {
   const text = "user: shop\r\npassword: !hunter2\r\n";
 
   test.each([
@@ -220,15 +220,46 @@ describe("a value that starts with an exclamation mark", () => {
     ["the stored text", async () => [await stored("user: shop\n"), text]],
     ["the file's name", async () => [await stored(""), "--file", await file("app.yml", text)]],
     ["--format", async () => [await stored(""), text, "--format", "yaml"]],
-  ])("config set writes it and warns with its line if %s indicates YAML", async (_name, prepare) => {
+  ])("config set rejects a lone tag and names its line if %s indicates YAML", async (_name, prepare) => {
     const [path = "", ...rest] = await prepare();
     const { stderr } = await config("set", path, ...rest);
-    expect(stderr).toMatch(/line 2 starts with "!".*quote it/);
+    expect(stderr).toMatch(/starts with "!".* line 2; quote it/);
     expect(stderr).not.toContain("hunter2");
-    expect(await textOf(path)).toBe(text);
+    expect(await textOf(path)).not.toBe(text);
   });
 
-  test.each(["properties", "text"])("config set --format %s does not warn", async (format) => {
+  test.each(["off", "[No]", "10_000", "0640", "08", "12:30", "&word", "{{ name }}", '{ 404: a, "404": b }'])(
+    "config set rejects the new value %s, but keeps and restores a stored one",
+    async (value) => {
+      const path = await stored(`a: 1\nb: ${value}\n`);
+      const rejected = { status: 2, stderr: expect.stringMatching(/at line 2; /) };
+      expect(await config("set", path, `b: ${value}\nc: ${value}\n`)).toMatchObject(rejected);
+      expect((await client.exists(path))?.version).toBe(0);
+      for (const next of [`b: ${value}\na: 2\n`, "a: 3\n"])
+        expect(await config("set", path, next)).toMatchObject({ status: 0 });
+      expect(await config("rollback", path, "0")).toMatchObject({ status: 0 });
+    },
+  );
+
+  test.each(["{ on: y, off: n }", "2024-05-01", '"off"', "!!str off", "!env NAME", "[0, 007, 0.5, 0x1f, 1.2.3, a_1]"])(
+    "config set accepts %s",
+    async (value) => {
+      expect(await config("set", await stored("a: 1"), `a: ${value}`)).toMatchObject({ status: 0 });
+    },
+  );
+
+  test.each(["properties", "text"])("config set --format %s accepts any value", async (format) => {
     expect((await config("set", await stored(""), text, "--format", format)).stderr).toBe("");
   });
+});
+
+test("config rollback and diff reject a number that two versions have, and rollback accepts the mzxid", async () => {
+  const path = `/${count++}`;
+  await config("set", path, '"good"');
+  const mzxid = `0x${(await client.exists(path))?.mzxid.toString(16)}`;
+  await client.delete(path);
+  await config("set", path, '"bad"');
+  for (const name of ["rollback", "diff"])
+    expect(await config(name, path, "0")).toMatchObject({ status: 2, stderr: expect.stringContaining(mzxid) });
+  expect([(await config("rollback", path, mzxid)).status, await textOf(path)]).toEqual([0, '"good"']);
 });

@@ -24,6 +24,7 @@ const config = (...args: readonly string[]): Promise<Called> => call(["config", 
 const textOf = async (path: string): Promise<string> => Buffer.from((await client.get(path)).data ?? []).toString();
 const note = expect.stringMatching(/^kept no history.*--keep/);
 const warning = expect.stringMatching(/^warning: .*Spring.*quorate delete/);
+const rejected = { status: 2, stderr: expect.stringMatching(/Spring.*quorate set.*--keep/) };
 
 async function stored(key: string, text = "INFO"): Promise<string> {
   const path = `/config/app${count++}/${key}`;
@@ -57,19 +58,28 @@ test("config set does not write a log level that has another version than --vers
 });
 
 test.each([
-  ["starts no history for", "logging/level/root", note, ["root"]],
-  ["warns of the new history of", "db/mode", warning, [".history", "mode"]],
-])("config edit %s %s", async (_result, key, stderr, children) => {
+  ["starts no history for", "logging/level/root", { status: 0, stderr: note }, "WARN"],
+  ["rejects", "db/root", rejected, "INFO"],
+])("config edit %s %s", async (_result, key, called, text) => {
   skipWithout("POSIX commands");
   const path = await stored(key);
   vi.stubEnv("VISUAL", "printf WARN >");
-  expect(await config("edit", path)).toMatchObject({ status: 0, stderr });
-  expect([await textOf(path), (await client.children(parentPath(path))).toSorted()]).toEqual(["WARN", children]);
+  expect(await config("edit", path)).toMatchObject(called);
+  expect([await textOf(path), await client.children(parentPath(path))]).toEqual([text, ["root"]]);
 });
 
+test.each(["db/http", "logging/level/http"])(
+  "config set rejects %s without --keep, and writes nothing",
+  async (key) => {
+    const path = await stored(key);
+    expect(await config("set", path, "WARN")).toMatchObject(rejected);
+    expect([await textOf(path), await client.children(parentPath(path))]).toEqual(["INFO", ["http"]]);
+    expect(await config("set", path, "INFO", "--if-changed")).toMatchObject({ status: 0 });
+  },
+);
+
 test.each([
-  ["db/mode", []],
-  ["logging/level/http", []],
+  ["db/mode", ["--keep=5"]],
   ["logging/level/root", ["--keep=5"]],
 ])("config set %s %j warns once, and keeps a history for a rollback", async (key, flags) => {
   const path = await stored(key);
@@ -94,8 +104,15 @@ test.each(["beta", "hosts[0]", `it's "$a" {b,c}*; #\\ é`])(
   async (name) => {
     skipWithout("POSIX commands");
     const root = await stored("features");
-    await config("set", `${root}/other`, "true");
-    const { stderr } = await config("set", `/${name}`, "true", "--connect", `${server.connectString}${root}`);
+    await config("set", `${root}/other`, "true", "--keep=5");
+    const { stderr } = await config(
+      "set",
+      `/${name}`,
+      "true",
+      "--keep=5",
+      "--connect",
+      `${server.connectString}${root}`,
+    );
     const script = `printf '%s\\n' ${/run: quorate (.*)/.exec(stderr)?.[1]}`;
     const words = execFileSync("sh", ["-c", script], { encoding: "utf8" }).trimEnd().split("\n");
     expect(await call(words, server)).toMatchObject({ status: 0 });

@@ -98,9 +98,9 @@ test("config set and config edit reject text that is not UTF-8", async () => {
 });
 
 test("config history shows which version a rollback restored", async () => {
-  for (const text of ["2", "3"]) await call(["config", "set", "/app", text, "--author", "ann"], server);
-  await call(["config", "rollback", "/app", "1", "--author", "bob"], server);
-  const { stdout } = await call(["config", "history", "/app"], server);
+  for (const text of ["1", "2", "3"]) await call(["config", "set", "/restored", text, "--author", "ann"], server);
+  await call(["config", "rollback", "/restored", "1", "--author", "bob"], server);
+  const { stdout } = await call(["config", "history", "/restored"], server);
   const lines = stdout.split("\n").map((line) => line.replace(/ +\S+T\S+Z/, "").replace(/ +/g, " "));
   expect(lines.slice(0, 3)).toEqual(["VERSION TIME AUTHOR ROLLBACK TEXT", "3 bob as 1 2", "2 ann 3"]);
 });

@@ -6,10 +6,10 @@ import { serverCommand, setConnectedAction } from "../../cli/command.ts";
 import { CommandError, ExitStatus, UsageError } from "../../cli/exit-status.ts";
 import { inputData } from "../../cli/input.ts";
 import { decodeText } from "../../cli/input-text.ts";
-import { parseVersion } from "../../cli/option-values.ts";
 import type { Output } from "../../cli/output.ts";
 import { safeLine, safeText } from "../../cli/safe-text.ts";
 import { requireStat } from "../../cli/stat.ts";
+import { findVersion, formatVersionArgument, parseVersionArgument, type VersionArgument } from "./kept-version.ts";
 import { openConfig, requireConfigOrHistory } from "./store.ts";
 import { assertWritable } from "./validation.ts";
 
@@ -38,8 +38,8 @@ export function diffConfig(): Command {
       name: "diff",
       arguments: [
         ["<path>", ""],
-        ["[from]", "a version listed by 'config history'; the previous version if omitted", parseVersion],
-        ["[to]", "another version; the current one if omitted", parseVersion],
+        ["[from]", "a version listed by 'config history'; the previous version if omitted", parseVersionArgument],
+        ["[to]", "another version; the current one if omitted", parseVersionArgument],
       ],
       summary: "Compare two versions, or the current version with a file",
       details:
@@ -58,37 +58,43 @@ export function diffConfig(): Command {
           new Option("--format <format>", "fail unless the second text parses in this format").choices(configFormats),
         ),
   );
-  return setConnectedAction<[string, number?, number?], Options>(command, async (run, [path, from, to], options) => {
-    const { client, out, signal } = run;
-    const { file, format } = options;
-    if (file !== undefined && to !== undefined) throw new UsageError("specify at most one version with --file");
-    // Without a second version, the current one is compared.
-    await (to === undefined ? requireStat : requireConfigOrHistory)(client, path, signal);
-    await using watcher = await openConfig(client, path, {}, { signal, fallback: "", isLenient: true });
-    const versions = await watcher.history({ signal });
-    const side = (version: number | undefined, index: number): Side =>
-      version === undefined
-        ? versionSide(path, versions[index], "an earlier version")
-        : versionSide(
-            path,
-            versions.find((kept) => kept.version === version),
-            `version ${version}`,
-          );
-    const [before, after] =
-      file === undefined ? [side(from, 1), side(to, 0)] : [side(from, 0), await fileSide(out, file)];
-    if (format !== undefined)
-      await assertWritable(out, { path, stored: "", text: after.text, format, fallback: format });
+  return setConnectedAction<[string, VersionArgument?, VersionArgument?], Options>(
+    command,
+    async (run, [path, from, to], options) => {
+      const { client, out, signal } = run;
+      const { file, format } = options;
+      if (file !== undefined && to !== undefined) throw new UsageError("specify at most one version with --file");
+      // Without a second version, the current one is compared.
+      await (to === undefined ? requireStat : requireConfigOrHistory)(client, path, signal);
+      await using watcher = await openConfig(client, path, {}, { signal, fallback: "", isLenient: true });
+      const versions = await watcher.history({ signal });
+      const side = (version: VersionArgument | undefined, index: number): Side =>
+        version === undefined
+          ? versionSide(path, versions[index], "an earlier version")
+          : versionSide(path, findVersion(versions, version), `version ${formatVersionArgument(version)}`);
+      const [before, after] =
+        file === undefined ? [side(from, 1), side(to, 0)] : [side(from, 0), await fileSide(out, file)];
+      if (format !== undefined)
+        await assertWritable(out, {
+          path,
+          stored: "",
+          text: after.text,
+          format,
+          fallback: format,
+          allowsAmbiguity: true,
+        });
 
-    const lines = unifiedDiff(before, after);
-    const diff = lines.map((line) => `${line}\n`).join("");
-    const equal = lines.length === 0;
-    out.result({ path, from: before.origin, to: after.origin, equal, diff }, () => {
-      // As with `config get`, a pipe receives the exact text, so that patch(1) can apply it.
-      if (out.isTerminal) for (const line of lines) out.line(colored(out, safeText(line)));
-      else if (!equal) out.bytes(Buffer.from(diff));
-    });
-    return equal ? ExitStatus.ok : ExitStatus.no;
-  });
+      const lines = unifiedDiff(before, after);
+      const diff = lines.map((line) => `${line}\n`).join("");
+      const equal = lines.length === 0;
+      out.result({ path, from: before.origin, to: after.origin, equal, diff }, () => {
+        // As with `config get`, a pipe receives the exact text, so that patch(1) can apply it.
+        if (out.isTerminal) for (const line of lines) out.line(colored(out, safeText(line)));
+        else if (!equal) out.bytes(Buffer.from(diff));
+      });
+      return equal ? ExitStatus.ok : ExitStatus.no;
+    },
+  );
 }
 
 /** @throws CommandError */

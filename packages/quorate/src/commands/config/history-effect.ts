@@ -2,12 +2,15 @@ import { catchNoAuth, historyPathOf, parentPath } from "@quorate/core/internal";
 import { type HistoryHazard, historyHazardAt } from "@quorate/inspector/parts";
 import type { Command } from "commander";
 import type { Connected } from "../../cli/command.ts";
+import { UsageError } from "../../cli/exit-status.ts";
 import { safeLine } from "../../cli/safe-text.ts";
 import { commandLine } from "./rollout.ts";
 
 /** What a write's history means for the programs that list the znode's directory. */
 export interface HistoryEffect {
   readonly hazard: HistoryHazard | undefined;
+  /** Call it before the write. @throws UsageError if the write would start a history in a Spring map without `--keep` */
+  readonly assertHarmless: () => void;
   /** Says that the write started no history, or how to delete the history that it started. */
   readonly report: (written: { readonly version: number }) => void;
 }
@@ -20,13 +23,19 @@ export async function historyEffect(
 ): Promise<HistoryEffect> {
   const { client, out, signal } = run;
   const hazard = await historyHazardAt(client, path, text, { signal });
+  const hasKeep = command.getOptionValue("keep") !== undefined;
+  const assertHarmless = (): void => {
+    if (hazard?.owner !== "Spring" || hazard.isAvoided || hasKeep) return;
+    const remedy = "use 'quorate set', or pass --keep once if Spring does not read this directory as a map";
+    throw new UsageError(`a history next to ${path} can keep Spring from starting; ${remedy}`);
+  };
   // Without a hazard, only a note depends on the next request.
-  if (hazard === undefined && (out.isJson || out.isQuiet)) return { hazard, report: () => {} };
+  if (hazard === undefined && (out.isJson || out.isQuiet)) return { hazard, assertHarmless, report: () => {} };
   const directory = parentPath(historyPathOf(path));
   const isFirst = (await catchNoAuth(client.exists(directory, { signal }))) === undefined;
   const report: HistoryEffect["report"] = ({ version }) => {
     const isHarmedAlready = hazard?.harmfulPath === directory && !isFirst;
-    if (hazard?.isAvoided && !isHarmedAlready && command.getOptionValue("keep") === undefined) {
+    if (hazard?.isAvoided && !isHarmedAlready && !hasKeep) {
       if (!out.isJson)
         out.note(`kept no history, because ${hazard.owner} cannot start with one here; --keep starts one`);
     } else if (hazard !== undefined) {
@@ -38,5 +47,5 @@ export async function historyEffect(
       out.note(`created ${safeLine(directory)}; ${advice}`);
     }
   };
-  return { hazard, report };
+  return { hazard, assertHarmless, report };
 }

@@ -1,4 +1,3 @@
-import { codecNamed } from "@quorate/config";
 import {
   type ConfigFormat,
   type ConfigWrite,
@@ -30,7 +29,14 @@ export async function restoringWrite(path: string, stored: string, text: string)
   const declared = formatOfName(path) === undefined ? formatsOfText(text) : undefined;
   // The stored text is usually invalid before a rollback, so its format cannot be detected.
   const isBroken = (await parseProblem(stored, detectFormat(path, stored))) !== undefined;
-  return { path, stored: isBroken ? "" : stored, text, declared, fallback: fallbackFormat(text, path) };
+  return {
+    path,
+    stored: isBroken ? "" : stored,
+    text,
+    declared,
+    fallback: fallbackFormat(text, path),
+    allowsAmbiguity: true,
+  };
 }
 
 /** @throws CommandError with the position of the syntax error */
@@ -48,7 +54,7 @@ export async function assertReadable(path: string, text: string, format: ConfigF
 
 /**
  * @param what names the text in the message
- * @throws UsageError if the text does not parse, or would change the configuration's format without `--format`
+ * @throws UsageError if the text does not parse, adds ambiguous YAML, or would change the configuration's format without `--format`
  */
 export async function assertWritable(out: Output, write: ConfigWrite, what = "the text"): Promise<void> {
   const { path, stored, text, format } = write;
@@ -58,14 +64,6 @@ export async function assertWritable(out: Output, write: ConfigWrite, what = "th
   }
   if (format === undefined && formatsOfText(stored)[0] === "yaml" && formatsOfText(text)[0] === "json") {
     out.warn(`${safeLine(path)} was yaml and becomes json, which YAML readers accept; --format skips this warning`);
-  }
-  const formats = format === undefined ? [...(write.declared ?? []), ...storedFormats(path, stored)] : [format];
-  if ((formats[0] ?? write.fallback) !== "yaml" || !text.includes("!")) return;
-  const { decodeAndWarn } = await codecNamed("yaml");
-  try {
-    decodeAndWarn?.(Buffer.from(text), (warning) => out.warn(`${safeLine(path)}: ${warning}`));
-  } catch {
-    // The text was accepted in another format, such as JSON in a file named .yaml.
   }
 }
 
