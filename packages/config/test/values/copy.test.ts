@@ -35,10 +35,10 @@ test("copyOf() preserves circular references", () => {
 });
 
 test("copyOf() neither copies nor freezes class instances", () => {
-  const url = new URL("http://a/");
-  const copy = copyOf({ url }, { frozen: true });
-  expect(copy.url).toBe(url);
-  expect(Object.isFrozen(url)).toBe(false);
+  const pattern = /a/;
+  const copy = copyOf({ pattern }, { frozen: true });
+  expect(copy.pattern).toBe(pattern);
+  expect(Object.isFrozen(pattern)).toBe(false);
 });
 
 test("copyOf() keeps __proto__ as an ordinary key", () => {
