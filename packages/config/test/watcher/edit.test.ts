@@ -59,9 +59,10 @@ test("edit() repairs a value that fails the schema", async () => {
   expect([await stored(), config.invalid]).toEqual(['{"timeout": 6, "owner": "ops"}', undefined]);
 });
 
-test("the draft has the schema's input type, and a watcher with defaults is assignable to one of its output", async () => {
+test("the draft has the schema's input type, and a watcher with defaults is not assignable to one of its output", async () => {
   await using config = await ConfigWatcher.open(client, "/app", { schema, default: { timeout: 5 } });
   await config.edit((draft) => void expectTypeOf(draft).toEqualTypeOf<z.input<typeof schema>>());
+  // @ts-expect-error -- the draft would have the type of the output
   const widened: ConfigWatcher<z.output<typeof schema>> = config;
   expect(widened.value.size).toBe(4);
 });
@@ -138,8 +139,8 @@ test.for([
   async ({ codec, text, message }) => {
     await client.create("/app", text);
     await using config = await ConfigWatcher.open(client, "/app", { codec, schema });
-    const editing = config.edit<{ timeout: number; size: number }>((draft) => {
-      draft.size += 1;
+    const editing = config.edit((draft) => {
+      (draft as { size: number }).size += 1;
     });
     await expect(editing).rejects.toThrow(message);
     expect(await stored()).toBe(text);
