@@ -89,6 +89,24 @@ describe.for<[string, (client: Client) => Promise<Writer>]>([
     }),
   );
 
+  it("follow an earlier update() whose callback is slow", () =>
+    simulate(runs(1), async (world) => {
+      const { writer, stored } = await start(world);
+      const slow = writer.update(() => new Promise((resolve) => setTimeout(resolve, 500, 1)));
+      await world.run("300ms");
+      await Promise.all([slow, writer.update(async (value) => value + 1), writer.set(7)]);
+      expect(await stored()).toBe(7);
+    }));
+
+  it("overtake an update() whose callback awaits them", () =>
+    simulate(runs(1), async (world) => {
+      const { writer, stored } = await start(world);
+      const update = writer.update((value) => later.then(() => value + 10));
+      const later = writer.set(1);
+      await update;
+      expect(await stored()).toBe(11);
+    }));
+
   it("do not wait for the update() whose callback makes them", () =>
     simulate(runs(1), async (world) => {
       const { writer, stored } = await start(world);

@@ -1,0 +1,96 @@
+import { ConfigWatcher } from "@quorate/config";
+import { type Client, connect } from "@quorate/core";
+import { SharedValue } from "@quorate/sync";
+import { EmbeddedServer } from "@quorate/testing";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import * as z from "zod";
+
+let server: EmbeddedServer;
+let client: Client;
+let count = 0;
+beforeAll(async () => {
+  server = await EmbeddedServer.start();
+  client = await connect(server.connectString, { logger: false });
+});
+afterAll(async () => {
+  await client.close();
+  await server.close();
+});
+
+class Password {
+  readonly #text: string;
+  constructor(text: string) {
+    this.#text = text;
+  }
+  reveal(): string {
+    return this.#text;
+  }
+  toJSON(): string {
+    return "***";
+  }
+}
+
+const seconds = z.number().transform((value) => value * 1_000);
+const password = z.string().transform((text) => new Password(text));
+const url = z.string().transform((text) => new URL(text));
+
+describe.each<[string, (path: string, schema: z.ZodType<object>) => Promise<unknown>]>([
+  [
+    "set() of a configuration",
+    async (path, schema) => {
+      await using config = await ConfigWatcher.open(client, path, { schema });
+      return await config.set({ ...config.value, pool: 2 });
+    },
+  ],
+  [
+    "set() of a shared value",
+    async (path, schema) => {
+      const shared = new SharedValue(client, path, { schema });
+      return shared.set({ ...(await shared.get()).value, pool: 2 });
+    },
+  ],
+  [
+    "compareAndSet()",
+    async (path, schema) => {
+      const shared = new SharedValue(client, path, { schema });
+      const seen = await shared.get();
+      return shared.compareAndSet(seen, { ...seen.value, pool: 2 });
+    },
+  ],
+])("%s with the value that was read", (_, writeBack) => {
+  async function run(field: z.ZodType, key: unknown): Promise<{ error: unknown; stored: unknown }> {
+    const path = `/value-${count++}`;
+    await client.create(path, JSON.stringify({ key, pool: 1 }));
+    const error = await writeBack(path, z.object({ key: field, pool: z.number() })).then(
+      () => undefined,
+      ({ message }: Error) => message,
+    );
+    return { error, stored: JSON.parse(Buffer.from((await client.get(path)).data ?? []).toString()) };
+  }
+
+  test.each<[string, z.ZodType, unknown]>([
+    ["a converted number", seconds, 5],
+    ["a converted number in a list", z.array(z.object({ ttl: seconds })), [{ ttl: 5 }]],
+    ["a wrapped password in a list", z.array(password), ["example"]],
+  ])("rejects %s and names edit()", async (_name, field, key) => {
+    expect(await run(field, key)).toEqual({ error: expect.stringMatching(/key.*edit\(\)/), stored: { key, pool: 1 } });
+  });
+
+  test.each<[string, z.ZodType, unknown, unknown]>([
+    ["a wrapped password as its text", password, "example", "example"],
+    ["a coerced number", z.coerce.number(), "80", 80],
+    ["a URL", url, "http://a/", "http://a/"],
+    ["a sorted list", z.array(z.number()).transform((list) => list.toSorted((a, b) => a - b)), [2, 1], [1, 2]],
+  ])("stores %s", async (_name, field, before, key) => {
+    expect(await run(field, before)).toEqual({ error: undefined, stored: { key, pool: 2 } });
+  });
+});
+
+test("each reader of a configuration gets its own URL and URLSearchParams", async () => {
+  await client.create("/urls", '{"api":"http://a/","query":"a=1"}');
+  const schema = z.object({ api: url, query: z.string().transform((text) => new URLSearchParams(text)) });
+  await using config = await ConfigWatcher.open(client, "/urls", { schema });
+  config.value.api.pathname = "/users/7";
+  config.value.query.set("a", "2");
+  expect([config.value.api.href, String(config.value.query)]).toEqual(["http://a/", "a=1"]);
+});
