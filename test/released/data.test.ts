@@ -32,6 +32,8 @@ const formats = {
   // cf9c2cb4, 7127e4f5, 7fbd7089, b69cc761, 56070fad, ce5fb9e2, 67186192, 4c77a616, 54f6fd0d, 61b68179,
   // a7eeb4b9 and e0e7384f write this format.
   6: join(import.meta.dirname, "data/format-6"),
+  // A record of a configuration's history has `repeats`.
+  7: join(import.meta.dirname, "data/format-7"),
 };
 let server: EmbeddedServer;
 let client: Client;
@@ -184,7 +186,7 @@ describe.for(Object.entries(formats))("format %s", ([format, data]) => {
   });
 });
 
-describe.for([2, 3, 4, 5, 6] as const)("format %s", (format) => {
+describe.for([2, 3, 4, 5, 6, 7] as const)("format %s", (format) => {
   beforeEach(() => open(formats[format]));
 
   test("a schedule reads the stored history and catches up from the last stored run", async () => {
@@ -212,7 +214,7 @@ describe.for([2, 3, 4, 5, 6] as const)("format %s", (format) => {
   });
 });
 
-describe.for([3, 4, 5, 6] as const)("format %s", (format) => {
+describe.for([3, 4, 5, 6, 7] as const)("format %s", (format) => {
   beforeEach(() => open(formats[format]));
 
   test("Queue reads stored keys and reasons, and frees the keys with the acks", async () => {

@@ -25,7 +25,7 @@ import {
 import { EmbeddedServer } from "@quorate/testing";
 import * as z from "zod";
 
-const directory = argv[2] ?? "test/released/data/format-6";
+const directory = argv[2] ?? "test/released/data/format-7";
 await mkdir(directory, { recursive: true });
 
 // The clocks are set years back, so that the stored times are in the past on every machine.
