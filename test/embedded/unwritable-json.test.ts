@@ -25,7 +25,6 @@ const fail = (): never => {
 };
 const circular = { order: { note: "secret", items: [] as unknown[] } };
 circular.order.items.push(circular.order);
-const shared = { note: "secret" };
 
 type Write = (value: unknown) => Promise<unknown>;
 
@@ -50,10 +49,7 @@ describe.each<[string, string, Write]>([
   ["register()", "INVALID_ARGUMENT", (payload) => new ServiceRegistry(client).register({ name: "a", payload })],
 ])("%s", (_, code, write) => {
   test.for<[string, unknown, string]>([
-    ["a bigint", { order: { ids: [1, 424242n] } }, "order.ids.1: cannot be written as JSON: it is a bigint"],
-    ["a boxed bigint", { id: Object(424242n) as object }, "id: cannot be written as JSON: it is a bigint"],
-    ["a bigint from toJSON()", { id: { toJSON: () => 424242n } }, "id: cannot be written as JSON: it is a bigint"],
-    ["a bigint after a repeated object", { a: shared, b: shared, c: 1n }, "c: cannot be written as JSON: it is a big"],
+    ["a boxed bigint", { id: Object(424242n) as object }, "id: cannot be written as JSON: it is a BigInt object"],
     ["a cycle", circular, "order.items.0: cannot be written as JSON: it is a circular reference"],
     ["a toJSON() that throws", { at: { toJSON: fail } }, "at: cannot be written as JSON: its toJSON() threw an error"],
     [
@@ -81,6 +77,6 @@ test("ConfigWatcher.update() rejects a function as the whole value with the reas
   expectRejection(() => config.update(() => fail), "CONFIG_INVALID", "the callback returned a function"));
 
 test("an unencodable value's issue has its path as an array of keys", async () => {
-  const error = await failureOf(() => new Queue(client, "/queue").put({ ids: [1n] }));
+  const error = await failureOf(() => new Queue(client, "/queue").put({ ids: [Number.NaN] }));
   expect(error).toMatchObject({ reason: "unencodable", issues: [{ path: ["ids", 0] }] });
 });

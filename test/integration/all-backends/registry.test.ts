@@ -185,7 +185,7 @@ describe("register()", () => {
       code: "TOO_LARGE",
     });
     expect(await failureOf(registration.update({ port: 0 }))).toMatchObject({ code: "INVALID_ARGUMENT" });
-    expect(await failureOf(registration.update({ payload: 1n }))).toMatchObject({ code: "INVALID_ARGUMENT" });
+    expect(await failureOf(registration.update({ payload: Number.NaN }))).toMatchObject({ code: "INVALID_ARGUMENT" });
     expect(registration.instance).toMatchObject({ port: 1, payload: undefined });
     const before = await seen(path);
     await observer.delete(path);
@@ -280,7 +280,7 @@ describe("register()", () => {
       { name: "a", serviceType: "dynamic" },
       { name: "a", uriSpec: "{port" },
       { name: "a", enabled: "yes" },
-      { name: "a", payload: 1n },
+      { name: "a", payload: Number.NaN },
       { name: "a", healthCheck: {} },
       { name: "a", timeoutMs: -1 },
     ] as unknown as Parameters<ServiceRegistry["register"]>[0][];

@@ -1,28 +1,19 @@
-import { join } from "node:path";
-import { gzipSync } from "node:zlib";
 import type { Client } from "@quorate/core";
 import { beforeEach, expect, test } from "vitest";
 import * as z from "zod";
 import { eventually } from "../../../../test/support/eventually.ts";
-import { testLogger } from "../../../../test/support/logger.ts";
 import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import { ConfigTree, ConfigWatcher } from "../../src/index.ts";
-import { temporaryDirectory } from "../support/temporary-directory.ts";
 import { updated } from "../support/updated.ts";
 
 const id = "1234567890123456789";
 let client: Client;
-let warnings: { message: string; keys: unknown }[];
 
 beforeEach(async () => {
-  warnings = [];
-  const warn = (message: string, fields?: object): void =>
-    void warnings.push({ message, keys: (fields as { keys?: unknown } | undefined)?.keys });
-  client = await (await zookeeperForTest()).open({ logger: testLogger({ warn }) });
+  client = await (await zookeeperForTest()).open({ logger: false });
 });
 
 const stored = async (): Promise<string> => Buffer.from((await client.get("/app")).data ?? []).toString();
-const warnedKeys = (): unknown[] => warnings.flatMap(({ keys }) => (keys === undefined ? [] : [keys]));
 
 class Opaque {
   #text: string;
@@ -141,56 +132,7 @@ test.each([Secret, Opaque])("a tree reports a change to a private field of %o", 
   expect(changed).toEqual([[["key"]]]);
 });
 
-test.each([
-  ["json", `{"a": {"ids": [1, -${id}]}, "s": "\\"\\\\", "b": 9007199254740993}`, [["a.ids.1", "b"]]],
-  ["json", gzipSync(id), [["the value"]]],
-  ["json", `{"a": 1${"0".repeat(500_000)}1}`, [["a"]]],
-  ["json", `{"a": "\\" ${id}", "b": ${id}.0, "c": ${id}e0, "d": 0.${id}, "${id}": 1e300}`, []],
-  ["json", JSON.stringify([2 ** 53, 2 ** 60, Number.MAX_SAFE_INTEGER]), []],
-  ["yaml", `a:\n  - -${id}\nb: 0x7fffffffffffffff\nc: +${id}`, [["a.0", "b", "c"]]],
-  ["yaml", `users:\n  ${id}: admin`, [["users.*"]]],
-  ["yaml", `a: "${id}" # ${id}\nb: ${id}.0\nc: !!str ${id}\nd: x ${id}\ne: .inf`, []],
-  ["properties", `a=${id}`, []],
-  ["text", id, []],
-] as const)("open() with %s warns of exactly the rounded integers (case %#)", async (codec, data, keys) => {
-  await client.create("/app", data);
-  await using _ = await ConfigWatcher.open(client, "/app", { codec });
-  expect(warnedKeys()).toEqual(keys);
-  expect(JSON.stringify(warnings)).not.toMatch(/\d{8}/);
-});
-
 test("open() rejects an integer beyond 2^53 in TOML", async () => {
   await client.create("/app", `a = ${id}`);
   await expect(ConfigWatcher.open(client, "/app", { codec: "toml" })).rejects.toMatchObject({ code: "CONFIG_INVALID" });
-});
-
-test.each(["json", "yaml"] as const)(
-  "update() preserves a rounded integer in %s, and each version warns once",
-  async (codec) => {
-    await client.create("/app", `{"id": ${id}, "n": 0}`);
-    const schema = z.object({ id: z.coerce.string(), n: z.number() });
-    await using config = await ConfigWatcher.open(client, "/app", { codec, schema, history: 5 });
-    await config.update((draft) => void (draft.n = 1));
-    await config.history();
-    expect(await stored()).toBe(`{"id": ${id}, "n": 1}`);
-    const message = "config /app: id is an integer beyond 2^53 and was rounded; store it as a string, in quotes";
-    expect(warnings.map((warning) => warning.message)).toEqual([message, message]);
-  },
-);
-
-test("a tree warns of a rounded integer once for each version of its znode", async () => {
-  await client.create("/app/db/id", id, { parents: true });
-  await using tree = await ConfigTree.open(client, "/app");
-  await client.create("/app/shard", `{"id": ${id}}`);
-  await eventually(() => "shard" in tree.value);
-  expect(warnedKeys()).toEqual([["db.id"], ["shard.id"]]);
-});
-
-test("a value from the snapshot file warns of a rounded integer", async () => {
-  const snapshotFile = join(await temporaryDirectory(), "snapshot");
-  await client.create("/app", `{"id": ${id}}`);
-  await (await ConfigWatcher.open(client, "/app", { snapshotFile })).close();
-  await client.delete("/app");
-  await using _ = await ConfigWatcher.open(client, "/app", { snapshotFile });
-  expect(warnedKeys()).toEqual([["id"], ["id"]]);
 });

@@ -193,7 +193,7 @@ test.each([undefined, 5])("update() preserves comments and compression (history:
   await other.create(path, gzipSync(text), { parents: true });
   await using config = await ConfigWatcher.open<"yaml">(client, path, { codec: "yaml", history });
   const { value } = await config.update((draft) => void ((draft as { n: number }).n = 5));
-  expect([value, config.value]).toEqual([value, { n: 5, id: Number("9007199254740993") }]);
+  expect([value, config.value]).toEqual([value, { n: 5, id: 9007199254740993n }]);
   const { data } = await other.get(path);
   expect(gunzipSync(data ?? "").toString()).toBe(text.replace("0x10", "5"));
   if (history !== undefined) {

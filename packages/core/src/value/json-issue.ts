@@ -8,7 +8,7 @@ export interface JsonIssue {
 }
 
 /**
- * Explains why `JSON.stringify()` throws or returns undefined for a value; undefined if it finds no cause. Call it only
+ * Explains why `stringifyExactJson()` throws for a value; undefined if it finds no cause. Call it only
  * after such a failure: it runs getters and `toJSON()` again. Their errors are not shown, because they may quote the
  * data.
  */
@@ -28,7 +28,7 @@ export function findJsonIssue(value: unknown): JsonIssue | undefined {
     } catch {
       return `its ${hasToJson ? "toJSON()" : "getter"} threw an error`;
     }
-    if (typeof item === "bigint" || types.isBigIntObject(item)) return "it is a bigint; convert it to a string";
+    if (types.isBigIntObject(item)) return "it is a BigInt object; pass a bigint";
     if (item === undefined || typeof item === "function" || typeof item === "symbol") {
       // Within an object or an array, JSON omits these or writes null.
       if (path.length > 0) return undefined;

@@ -48,7 +48,7 @@ function scan(text: string, size: DecodedSize): void {
 }
 
 /** The position of the closing quote. */
-function endOfString(text: string, start: number): number {
+export function endOfString(text: string, start: number): number {
   for (let end = text.indexOf('"', start + 1); end !== -1; end = text.indexOf('"', end + 1)) {
     let escapes = 0;
     while (text.charCodeAt(end - escapes - 1) === backslash) escapes++;

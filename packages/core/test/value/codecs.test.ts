@@ -54,7 +54,7 @@ describe("built-in codecs", () => {
   });
 
   test.each<[BuiltInCodecName, unknown]>([
-    ["json", 1n],
+    ["json", Number.NaN],
     ["json", undefined],
     ["text", 5],
     ["bytes", "text"],

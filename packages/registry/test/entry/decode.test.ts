@@ -149,7 +149,7 @@ describe("the entry format", () => {
   it("encodeInstance() rejects a payload that cannot be serialized as JSON", () => {
     const cyclic: { self?: unknown } = {};
     cyclic.self = cyclic;
-    for (const payload of [cyclic, { big: 1n }]) {
+    for (const payload of [cyclic, { big: Number.NaN }]) {
       expect(() => encodeInstance(instance("1", { payload }))).toThrow(
         expect.objectContaining({ code: "INVALID_ARGUMENT" }),
       );

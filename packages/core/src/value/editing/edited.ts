@@ -1,6 +1,7 @@
 import { nextImmediate } from "../../time/timers.ts";
 import { type Format } from "../format.ts";
 import { decompress } from "../gzip.ts";
+import { withShortIntegers } from "../long-integers.ts";
 import { utf8 } from "../utf8.ts";
 import { edit, type Path, type Strategy } from "./editor.ts";
 import { EditError } from "./errors.ts";
@@ -49,12 +50,17 @@ export async function edited(
     await yieldIfLarge(result);
     const reading = await format.decode(result);
     await yieldIfLarge(result);
-    const found = reading.kind === "value" ? differenceOf(reading.value, after) : [];
+    const found = reading.kind === "value" ? differenceInDigits(reading.value, after) : [];
     if (found === undefined) return result;
     difference = found;
     cause = reading.kind === "value" ? aliasCause(text, syntax.locate(text), found) : syntax.brokenAlias?.(text);
   }
   throw new EditError(cause ?? "would decode to a different value after the edit", difference);
+}
+
+/** A bigint can be read back as a number with the same digits. */
+function differenceInDigits(reading: unknown, expected: unknown): Path | undefined {
+  return differenceOf(reading, expected) && differenceOf(withShortIntegers(reading), withShortIntegers(expected));
 }
 
 /** Names the alias that supplies the value at the path, directly or through a merge key. */

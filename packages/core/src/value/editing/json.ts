@@ -1,3 +1,4 @@
+import { parseExactJson, stringifyExactJson } from "../exact-json.ts";
 import { Reader } from "./brackets.ts";
 import type { Syntax } from "./syntax.ts";
 
@@ -16,13 +17,13 @@ export const json: Syntax = {
   normalize: (value) => {
     if (typeof value === "number" && !Number.isFinite(value))
       throw new TypeError("JSON cannot represent NaN or Infinity");
-    const text = JSON.stringify(value) as string | undefined;
-    return text === undefined ? undefined : (JSON.parse(text) as unknown);
+    if (value === undefined || typeof value === "function" || typeof value === "symbol") return undefined;
+    return typeof value === "bigint" ? value : parseExactJson(stringifyExactJson(value));
   },
   inline: (value, { indentation, step, like }) => {
     const wasInLine = like !== undefined && /^[[{]\s*[^\s\]}][^\n]*$/.test(like);
-    if (indentation === undefined || wasInLine) return JSON.stringify(value);
-    return JSON.stringify(value, undefined, step).replaceAll("\n", () => `\n${indentation}`);
+    if (indentation === undefined || wasInLine) return stringifyExactJson(value);
+    return stringifyExactJson(value, step).replaceAll("\n", () => `\n${indentation}`);
   },
   name: (key) => `${JSON.stringify(key)}: `,
   lines: () => {
