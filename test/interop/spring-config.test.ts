@@ -162,11 +162,11 @@ describe.skipIf(missing("Spring Cloud Zookeeper") !== undefined)("Spring", () =>
     expect((await read({ mode, profiles: ["prod"] })).paths).toEqual(paths);
   });
 
-  test("ConfigTree keeps both spellings of a key, although one overrides the other in Spring", async () => {
+  test("ConfigTree has the overriding value in both spellings of a key, as Spring does", async () => {
     await store({ "application/app.maxSize": "1", "orders/app.max-size": "2" });
     await start(inFile);
     expect(await spring.call("app.settings")).toEqual({ maxSize: "2" });
-    expect((await read({ mode: "import" })).app).toMatchObject({ maxSize: "1", "max-size": "2" });
+    expect((await read({ mode: "import" })).app).toMatchObject({ maxSize: "2", "max-size": "2" });
   });
 
   test("a running application applies the changes of set, create and config set", async () => {

@@ -3,7 +3,7 @@ import { creatorAcl, digestAcl, openAcl, type Transport, wireDriver } from "@quo
 import { expect, onTestFinished, test, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
-import { ConfigTree } from "../../src/index.ts";
+import { ConfigTree, type TreeValue } from "../../src/index.ts";
 import { temporaryDirectory } from "../support/temporary-directory.ts";
 
 /** Delivers each frame after 20 ms, in a packet of its own. */
@@ -133,4 +133,44 @@ test("ConfigTree with one-shot watches publishes during steady writes while anot
   }
   await Promise.all(writes);
   expect(tree.value).toMatchObject({ active: 1 });
+});
+
+test.for([150, 700])(
+  "ConfigTree with one-shot watches shows part of a transaction only as stale, below %i children",
+  async (count) => {
+    const { writer, tree } = await openTree(["/a", "/b"]);
+    const filling = writer.transaction();
+    for (let index = 1; index < count; index++) filling.create(`/b/keys/k${index}`, "0");
+    await advancing(filling.commit());
+    const hasKey = (value: TreeValue, key: string): boolean => key in (value["keys"] as object);
+    while (!hasKey(tree.value, `k${count - 1}`) || tree.stale) await advance(10);
+    // This listing starts the throttle.
+    await advancing(writer.create("/b/keys/first", "0"));
+    while (!hasKey(tree.value, "first")) await advance(1);
+    const versions: unknown[] = [];
+    tree.on("change", ({ value, stale }) => versions.push([value["active"], hasKey(value, "new"), stale, tree.stale]));
+    await advancing(writer.transaction().set("/a/active", "1").create("/b/keys/new", "1").commit());
+    await advance(1_500);
+    const whole = [1, true, false, false];
+    expect(versions).toEqual(count === 150 ? [whole] : [[1, false, true, true], whole]);
+  },
+);
+
+test("ConfigTree with one-shot watches drops a key that is deleted after a resync has found it", async () => {
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "performance"] });
+  onTestFinished(() => void vi.useRealTimers());
+  const { server, open } = await zookeeperForTest({ version: "3.5.10" });
+  const [writer, reader] = [await advancing(open()), await advancing(open())];
+  onTestFinished(async () => void (await advancing(Promise.all([writer.close(), reader.close()]))));
+  // The watch's next listing of so many children is throttled, so the resync finds the key first.
+  const filling = writer.transaction().create("/app");
+  for (let index = 0; index < 1_000; index++) filling.create(`/app/k${index}`, "0");
+  await advancing(filling.commit());
+  const tree = await advancing(ConfigTree.open(reader, "/app"));
+  server.dropConnections({ sessionId: reader.session?.id });
+  await advancing(writer.create("/app/size", "2"));
+  while (tree.value["size"] !== 2) await advance(10);
+  await advancing(writer.delete("/app/size"));
+  await advance(1_500);
+  expect([tree.value["size"], tree.stale]).toEqual([undefined, false]);
 });

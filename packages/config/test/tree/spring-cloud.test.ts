@@ -9,7 +9,7 @@ import { type ZooKeeperFixture, zookeeperForTest } from "../../../../test/suppor
 import { ConfigTree, type TreeOptions } from "../../src/index.ts";
 import { temporaryDirectory } from "../support/temporary-directory.ts";
 
-const springCloud = { name: "orders" };
+const springCloud = { mode: "import", name: "orders" } as const;
 
 let zookeeper: ZooKeeperFixture;
 let client: Client;
@@ -76,6 +76,21 @@ test.each<[string, Znodes, object]>([
   ["brackets without an index", { "orders/l[a.b]": "1", "orders/x[": "2" }, { l: { "a.b": "1" }, "x[": "2" }],
   ["binary data on a context", { orders: Uint8Array.of(255), "orders/a": "1" }, { a: "1" }],
   ["an empty znode over an object", { "application/db/host": "a", "orders/db": "" }, { db: { host: "a" } }],
+  [
+    "the highest context's value in each spelling",
+    { "application/maxSize": "1", "application/MAX_SIZE": "3", "orders/max-size": "2" },
+    { maxSize: "2", MAX_SIZE: "2", "max-size": "2" },
+  ],
+  [
+    "the keys below each spelling of a parent",
+    { "application/myDb.a": "1", "application/myDb.b": "1", "orders/my-db.b": "2" },
+    { myDb: { a: "1", b: "2" }, "my-db": { a: "1", b: "2" } },
+  ],
+  [
+    "names in brackets by their exact spelling",
+    { "application/h[X-Id]": "1", "orders/h[xid]": "2" },
+    { h: { "X-Id": "1", xid: "2" } },
+  ],
   ["the profile default", { "orders/a": "1", "orders,default/a": "2", "orders,dev/a": "3" }, { a: "2" }],
 ])("springCloud reads %s", async (_, znodes, value) => {
   await put(znodes);
@@ -84,8 +99,6 @@ test.each<[string, Znodes, object]>([
 });
 
 test.each<[TreeOptions["springCloud"], string[]]>([
-  [{ name: "o", profiles: ["a", "b"] }, ["/application", "/application,a", "/application,b", "/o", "/o,a", "/o,b"]],
-  [{ defaultContext: "x::y", profileSeparator: "::", profiles: ["a"] }, ["/y", "/y::a", "/x", "/x::a"]],
   [
     { mode: "bootstrap", name: "o", profiles: ["a", "b"] },
     ["/application", "/application,a", "/application,b", "/o", "/o,a", "/o,b"],
@@ -105,33 +118,21 @@ test.each<[TreeOptions["springCloud"], string[]]>([
 });
 
 test.each([
-  ["import", "prod-db", []],
-  ["bootstrap", "dev-db", []],
-  [undefined, "dev-db", [{ keys: ["db.host"], count: 1 }]],
-] as const)("springCloud.mode %s reads %s from an application and a shared profile", async (mode, host, logged) => {
+  ["import", "prod-db"],
+  ["bootstrap", "dev-db"],
+] as const)("springCloud.mode %s reads %s from an application and a shared profile", async (mode, host) => {
   await put({ "orders/db.host": "dev-db", "application,prod/db/host": "prod-db" });
   await using tree = await ConfigTree.open(client, "/config", {
     springCloud: { name: "orders", profiles: ["prod"], mode },
   });
   expect(tree.value).toEqual({ db: { host } });
-  expect(warnings).toEqual(logged);
-});
-
-test("springCloud without a mode warns once when a change makes the two orders differ", async () => {
-  await put({ "orders/same": "1", "application,default/same": "1", "orders/hosts[0]": "a" });
-  await put({ "orders/hidden": "1", "application,default/hidden": "2", "orders,default/hidden": "3" });
-  await using tree = await ConfigTree.open(client, "/config", { springCloud });
   expect(warnings).toEqual([]);
-  await put({ "application,default/hosts[0]": "b", "orders/last": "1" });
-  await eventually(() => expect(tree.value).toMatchObject({ hosts: ["a"], last: "1" }));
-  await client.set("/config/orders/last", "2");
-  await eventually(() => expect(tree.value).toMatchObject({ last: "2" }));
-  expect(warnings).toEqual([{ keys: ["hosts"], count: 1 }]);
 });
 
-test("springCloud without a mode warns that it splits defaultContext", async () => {
-  await using _ = await ConfigTree.open(client, "/config", { springCloud: { defaultContext: "x,y" }, default: {} });
-  expect(warnings).toEqual([{ defaultContext: "x,y" }]);
+test("springCloud overrides a key of the default that has another spelling", async () => {
+  await put({ "orders/max-size": "2", "orders/all_hosts": "a,b" });
+  await using tree = await ConfigTree.open(client, "/config", { springCloud, default: { maxSize: 1, allHosts: [] } });
+  expect(tree.value).toEqual({ maxSize: "2", "max-size": "2", allHosts: ["a", "b"], all_hosts: ["a", "b"] });
 });
 
 test("springCloud ignores the data of contexts and parents, and logs their paths once", async () => {
@@ -194,10 +195,11 @@ test("springCloud opens from the snapshot file while the server is unreachable",
 
 test.each<[object, string]>([
   [{ springCloud: "orders" }, "springCloud must be a boolean or an object"],
-  [{ springCloud: { mode: "legacy" } }, 'springCloud.mode must be "import" or "bootstrap", got "legacy"'],
-  [{ springCloud: { name: "" } }, "springCloud.name must be a non-empty string"],
-  [{ springCloud: { profiles: "dev" } }, "springCloud.profiles must be an array"],
-  [{ springCloud: { profiles: [1] } }, "springCloud.profiles[0] must be"],
+  [{ springCloud: { name: "orders" } }, 'springCloud.mode must be "import"'],
+  [{ springCloud: { mode: "legacy" } }, 'or "bootstrap", got "legacy"'],
+  [{ springCloud: { mode: "import", name: "" } }, "springCloud.name must be a non-empty string"],
+  [{ springCloud: { mode: "import", profiles: "dev" } }, "springCloud.profiles must be an array"],
+  [{ springCloud: { mode: "import", profiles: [1] } }, "springCloud.profiles[0] must be"],
   [{ springCloud: { profile: ["dev"] } }, "profile"],
   [{ springCloud: true, codec: "json" }, 'codec must be "text"'],
 ])("ConfigTree.open() rejects %j", async (options, message) => {
