@@ -7,7 +7,7 @@ import type { Run } from "../cli/run.ts";
 import { safeLine } from "../cli/safe-text.ts";
 
 interface Options {
-  readonly layout: CounterLayout;
+  readonly layout?: CounterLayout;
 }
 
 interface SetOptions extends Options {
@@ -109,9 +109,11 @@ const unknownDetails =
 
 function addLayout(command: Command): Command {
   return command.addOption(
-    new Option("--layout <layout>", "encoding of the value in the znode")
-      .choices(["int64", "int32", "text"])
-      .default("int64"),
+    new Option("--layout <layout>", "encoding of the value in the znode; default int64").choices([
+      "int64",
+      "int32",
+      "text",
+    ]),
   );
 }
 

@@ -25,10 +25,13 @@ export function isCounterLayout(name: unknown): name is CounterLayout {
 export class NumberLayout {
   readonly name: CounterLayout;
   readonly bits: 32 | 64;
+  readonly #isDefault: boolean;
 
-  constructor(name: CounterLayout) {
-    this.name = name;
-    this.bits = widths[name];
+  /** @param name undefined if the user has not chosen a layout */
+  constructor(name: CounterLayout | undefined) {
+    this.name = name ?? "int64";
+    this.bits = widths[this.name];
+    this.#isDefault = name === undefined;
   }
 
   fits(value: bigint): boolean {
@@ -37,6 +40,13 @@ export class NumberLayout {
 
   /** @throws CounterDataError */
   decode(data: Uint8Array, context: CounterContext): bigint {
+    // As a binary number, eight digits are above 3 * 10^18, which hardly any counter reaches.
+    if (this.#isDefault && data.length === 8 && this.#fromDigits(data) !== undefined) {
+      throw new CounterDataError(
+        `${context.op} ${context.path}: expected a number in the int64 layout, got decimal digits; use a counter with layout: "text", or with layout: "int64" for a binary number above 3 * 10^18`,
+        context,
+      );
+    }
     const number = this.name === "text" ? this.#fromDigits(data) : this.#fromBytes(data);
     if (number !== undefined) return number;
     throw new CounterDataError(
