@@ -28,18 +28,21 @@ const recipes: Record<string, Use> = {
 
 /** Writes twice to /orders while the recipe is in use. Then the recipe stops, and the server reaps its containers. */
 async function writeBeside(recipe: Use, recipePath: string, write: Use) {
-  const { server, open, warnings } = await zookeeperForTest();
+  const { server, open } = await zookeeperForTest();
   const [holder, writer] = [await open(), await open()];
   await recipe(holder, recipePath);
-  await write(writer, "/orders");
-  await write(writer, "/orders");
+  const errors: unknown[] = [];
+  for (let count = 0; count < 2; count++) await write(writer, "/orders").catch((error: unknown) => errors.push(error));
+  const isWritten = ((await writer.exists("/orders"))?.dataLength ?? 0) > 0;
   await holder.close();
   for (let depth = 0; depth < 3; depth++) server.reapContainers();
   const isKept = (await writer.exists("/orders")) !== undefined;
-  return { isKept, warnings: warnings.filter((line) => line.includes("container")) };
+  return { isWritten, isKept, errors };
 }
 
-const warning = expect.stringMatching(/^\/orders .*container.*move the value/);
+const error = { code: "INVALID_ARGUMENT", message: expect.stringMatching(/^\/orders .*container.*a path of its own/) };
+const rejected = { isWritten: false, isKept: false, errors: [error, error] };
+const kept = { isWritten: true, isKept: true, errors: [] };
 
 describe.for<[string, Use]>([
   ["a configuration", configure()],
@@ -50,36 +53,53 @@ describe.for<[string, Use]>([
   ["a shared limit", (client, path) => new Semaphore(client, "/permits", { limit: { path } }).setLimit(2)],
 ])("%s", ([, write]) => {
   describe.for(Object.entries(recipes))("and %s", ([, recipe]) => {
-    test.for(["/orders", "/orders/inner"])("the first write to /orders warns if the recipe is at %s", async (path) => {
-      expect(await writeBeside(recipe, path, write)).toEqual({ isKept: false, warnings: [warning] });
+    test.for(["/orders", "/orders/inner"])("a write to /orders rejects if the recipe is at %s", async (path) => {
+      expect(await writeBeside(recipe, path, write)).toMatchObject(rejected);
     });
 
-    test("a value stays without a warning if the recipe is its sibling", async () => {
-      expect(await writeBeside(recipe, "/orders-inner", write)).toEqual({ isKept: true, warnings: [] });
+    test("a value stays if the recipe is its sibling", async () => {
+      expect(await writeBeside(recipe, "/orders-inner", write)).toEqual(kept);
     });
   });
 
-  test("the first write above a configuration warns, although that child keeps the directory", async () => {
-    expect(await writeBeside(configure(), "/orders/inner", write)).toEqual({ isKept: true, warnings: [warning] });
+  test.for(["/orders/inner", "/orders/deep/inner"])("a value stays above a configuration at %s", async (path) => {
+    expect(await writeBeside(configure(), path, write)).toEqual(kept);
   });
 
-  test("a value stays without a warning at the path of a watched configuration", async () => {
+  test("a value stays at the path of a watched configuration", async () => {
     const watch: Use = (client, path) => ConfigWatcher.open(client, path, { default: {} });
-    expect(await writeBeside(watch, "/orders", write)).toEqual({ isKept: true, warnings: [] });
+    expect(await writeBeside(watch, "/orders", write)).toEqual(kept);
   });
 
-  test("a value stays without a warning in an empty znode that never had children", async () => {
+  test("a write rejects above a lock that has been released", async () => {
+    const lock: Use = (client, path) => new Mutex(client, path).run(() => {});
+    expect(await writeBeside(lock, "/orders/lock", write)).toMatchObject(rejected);
+  });
+
+  test("a value stays in an empty znode that never had children", async () => {
     const create: Use = (client, path) => client.create(path, "");
-    expect(await writeBeside(create, "/orders", write)).toEqual({ isKept: true, warnings: [] });
+    expect(await writeBeside(create, "/orders", write)).toEqual(kept);
   });
 });
 
-test.for(["before", "after"] as const)("a first write warns once if the connection breaks %s it", async (when) => {
-  const { server, open, warnings } = await zookeeperForTest();
-  const client = await open();
+test("a counter above a lock counts if its znode was created with data", async () => {
+  const client = await (await zookeeperForTest()).open();
+  await client.create("/orders", new Uint8Array(8));
   await new Mutex(client, "/orders/lock").acquire();
-  server.failNext({ op: "setData", when });
-  await Promise.allSettled([new AtomicCounter(client, "/orders").add(1)]);
-  expect(await client.exists("/orders")).toMatchObject({ version: 1 });
-  expect(warnings.filter((line) => line.includes("container"))).toEqual([warning]);
+  expect(await new AtomicCounter(client, "/orders").increment()).toMatchObject({ after: 1n });
+});
+
+test.for(["before", "after"])("proclaim() rejects if a value was stored %s the term's first call", async (when) => {
+  const client = await (await zookeeperForTest()).open();
+  await new LeaderLatch(client, "/orders").run(async (term) => {
+    if (when === "after") await term.proclaim("first");
+    await client.set("/orders", '{"pool":8}');
+    await expect(term.proclaim("address")).rejects.toMatchObject({
+      code: "INVALID_ARGUMENT",
+      message: expect.stringContaining("a path of its own"),
+    });
+    expect(Buffer.from((await client.get("/orders")).data ?? []).toString()).toBe('{"pool":8}');
+    await client.set("/orders", "");
+    await term.proclaim("address");
+  });
 });

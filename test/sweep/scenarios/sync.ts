@@ -96,6 +96,7 @@ export const syncScenarios: readonly Scenario[] = [
   },
   {
     name: "AtomicCounter",
+    samplesLateWrites: true,
     hasAcl: true,
     start(scene) {
       const { acl, reads, writes } = scene;
@@ -122,6 +123,7 @@ export const syncScenarios: readonly Scenario[] = [
   },
   {
     name: "SharedValue that writes",
+    samplesLateWrites: true,
     hasAcl: true,
     start(scene) {
       const { acl, reads, writes } = scene;

@@ -33,16 +33,6 @@ const limits: Readonly<Record<string, Limit>> = {
     moments: afterClose,
     violation: /^(not intact:|the late write (overwrites|deletes)) \/(deep\/node|group\/id|services\/orders\/one)$/,
   },
-  "an increment or an update counts twice if it lands between the client's check and its retry": {
-    scenario: /^(AtomicCounter|SharedValue that writes)$/,
-    moments: [4, 5, 6, "retry"],
-    violation: /^mine\.(increment|decrement|add|subtract|update)\(.* resolves, but the server applied it 2 times$/,
-  },
-  "compareAndSet() reports a conflict with its own write": {
-    scenario: /^SharedValue that writes$/,
-    moments: [3, 4, 5, 6, "retry"],
-    violation: /swapped: expected false to be true/,
-  },
   "a kept container yields its path to its own write": {
     scenario: /^EphemeralNode in mode container$/,
     moments: [3, 4, "retry"],

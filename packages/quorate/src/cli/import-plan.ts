@@ -1,5 +1,13 @@
 import type { Client, Stat, Znode } from "@quorate/core";
-import { historyName, historyPathOf, joinPath, nodeName, parentPath, validatePath } from "@quorate/core/internal";
+import {
+  assertKeepsValue,
+  historyName,
+  historyPathOf,
+  joinPath,
+  nodeName,
+  parentPath,
+  validatePath,
+} from "@quorate/core/internal";
 import { ignoreNoNode } from "@quorate/core/recipe";
 import { CommandError, ExitStatus, UsageError } from "./exit-status.ts";
 import { dataOf, type ExportedNode, type ExportedTree, sizeProblem } from "./export-format.ts";
@@ -32,7 +40,7 @@ export interface ImportStep {
 /**
  * Compares an export with the tree, and writes nothing.
  *
- * @throws InvalidArgumentError on an invalid path; UsageError if a znode is too large; CommandError on a conflict; the errors of any read
+ * @throws InvalidArgumentError on an invalid path, or a value for a recipe's directory; UsageError if a znode is too large; CommandError on a conflict; the errors of any read
  */
 export async function planImport(client: Client, tree: ExportedTree, options: PlanOptions): Promise<ImportStep[]> {
   const { root = tree.root, overwrite, skip, signal } = options;
@@ -60,11 +68,23 @@ export async function planImport(client: Client, tree: ExportedTree, options: Pl
     const verb = updates.length === 1 ? "exists" : "exist";
     throw conflict(`${listPaths(updates)} ${verb} with different data; use --overwrite or --skip`);
   }
+  const kept = ancestorsOfCreated(steps);
   await inBatches(updates, async (step) => {
+    const hasValue = (dataOf(step.node)?.length ?? 0) > 0;
+    if (hasValue && !kept.has(step.path)) await assertKeepsValue(client, step.path, step.stat, { signal });
     const head = historyPathOf(step.path);
     step.hasHistory = byPath.has(head) || (await client.exists(head, { signal })) !== undefined;
   });
   return steps;
+}
+
+/** An import creates persistent znodes, which keep these directories from being deleted. */
+function ancestorsOfCreated(steps: readonly ImportStep[]): ReadonlySet<string> {
+  const ancestors = new Set<string>();
+  for (const { path } of steps.filter(({ action }) => action === "created")) {
+    for (let at = parentPath(path); at !== "/" && !ancestors.has(at); at = parentPath(at)) ancestors.add(at);
+  }
+  return ancestors;
 }
 
 /** An exported history must not replace another history, or become the history of another value. */

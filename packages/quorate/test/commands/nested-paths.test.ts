@@ -18,19 +18,20 @@ beforeEach(async () => {
 });
 
 test.for(["set", "set --json", "set --quiet", "counter add", "counter set", "config set"])(
-  "%s warns of its first write to a directory",
+  "%s rejects a directory, unless a znode below keeps it",
   async (command) => {
     await client.create("/orders/lock", null, { parents: "container" });
-    const write = (value: string) => call([...command.split(" "), "/orders", value], server);
-    expect(await write("1")).toMatchObject({
-      status: 0,
-      stderr: expect.stringMatching(/^warning: \/orders .*container/),
-    });
-    expect(await write("2")).toMatchObject({ status: 0, stderr: "" });
+    const lock = await client.create("/orders/lock/holder", null, { mode: "ephemeral" });
+    const write = () => call([...command.split(" "), "/orders", "1"], server);
+    expect(await write()).toMatchObject({ status: 2, stderr: expect.stringMatching(/\/orders .*container/) });
+    expect(await client.exists("/orders")).toMatchObject({ version: 0, numChildren: 1 });
+    await client.delete(lock.path);
+    await client.create("/orders/settings", "{}");
+    expect(await write()).toMatchObject({ status: 0 });
   },
 );
 
-test("set does not warn of a znode that never had children, or of a configuration's history", async () => {
+test("set accepts a znode that never had children, or a configuration's history", async () => {
   await client.create("/plain");
   await call(["config", "set", "/config", "{}"], server);
   for (const path of ["/plain", "/config"]) {
@@ -38,11 +39,15 @@ test("set does not warn of a znode that never had children, or of a configuratio
   }
 });
 
-test("import warns of its first write to a directory", async () => {
-  await client.create("/orders/lock", null, { parents: "container" });
+test("import rejects a value for a directory, unless it creates a znode below", async () => {
+  await client.create("/orders/holder", null, { parents: "container", mode: "ephemeral" });
   await client.create("/source", "1");
   const file = join(directory, "tree.json");
   await writeFile(file, (await call(["export", "/source"], server)).stdout);
   const { status, stderr } = await call(["import", file, "/orders", "--overwrite"], server);
-  expect({ status, stderr }).toEqual({ status: 0, stderr: expect.stringMatching(/warning: \/orders .*container/) });
+  expect({ status, stderr }).toEqual({ status: 2, stderr: expect.stringMatching(/\/orders .*container/) });
+  expect(await client.exists("/orders")).toMatchObject({ version: 0 });
+  await client.create("/source/child", "2");
+  await writeFile(file, (await call(["export", "/source"], server)).stdout);
+  expect(await call(["import", file, "/orders", "--overwrite"], server)).toMatchObject({ status: 0 });
 });

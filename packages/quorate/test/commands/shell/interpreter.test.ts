@@ -197,7 +197,9 @@ test("the shell keeps running after the server rejects addauth credentials", asy
   await outputOf("ls /");
 });
 
-test("set warns in the shell of its first write to a directory", async () => {
-  await client.create("/orders/lock", null, { parents: "container" });
-  expect(await outputOf("set /orders 1")).toMatch(/^warning: \/orders .*container/);
+test("set rejects a value for a directory in the shell", async () => {
+  await client.create("/orders/lock", null, { parents: "container", mode: "ephemeral" });
+  expect(await shell.execute("set /orders 1")).toBe(2);
+  expect(output).toMatch(/\/orders .*container/);
+  expect(await client.exists("/orders")).toMatchObject({ version: 0 });
 });

@@ -1,0 +1,71 @@
+import type { Stat } from "@quorate/protocol";
+import type { CallOptions } from "../../async/deadline.ts";
+import type { Client } from "../../client/client.ts";
+import { InvalidArgumentError } from "../../errors/client-errors.ts";
+import { asNotApplied } from "../../errors/outcome.ts";
+import { NoAuthError, NoNodeError } from "../../errors/server-errors.ts";
+import { quorumRead } from "../../operations/quorum-read.ts";
+import { joinPath } from "../../znode/path.ts";
+
+/** How many children are read concurrently. */
+const batchSize = 100;
+
+/** A stat does not show a container, but a znode that has had children and no data was created as a parent. */
+export function mayBeContainer(client: Client, path: string, stat: Stat | undefined): boolean {
+  const isParent = stat?.version === 0 && stat.dataLength === 0 && stat.cversion !== 0;
+  return isParent && path !== "/" && client.capabilities.has("containers");
+}
+
+/**
+ * Rejects the first value of a znode that the servers may delete as an empty container. Sends requests only if the stat
+ * is that of a directory.
+ *
+ * @param stat the znode's stat, or undefined if it is missing or unreadable
+ * @throws InvalidArgumentError; the errors of a read, with `outcome: "not-applied"`
+ */
+export async function assertKeepsValue(
+  client: Client,
+  path: string,
+  stat: Stat | undefined,
+  { signal, timeoutMs }: CallOptions,
+): Promise<void> {
+  if (!mayBeContainer(client, path, stat)) return;
+  const options = { signal, timeoutMs };
+  const isKept = await quorumRead(client, path, options, async () => {
+    if (await hasLastingDescendant(client, path, options)) return true;
+    // Another client may have deleted, recreated or written the znode.
+    return !mayBeContainer(client, path, await client.exists(path, options));
+  }).catch((error: unknown) => Promise.reject(asNotApplied(error)));
+  if (isKept) return;
+  const message = `${path} is a directory: if a recipe created it, it is a container, which the servers delete with its value after its last child; move the value to a path of its own, such as ${path}-value, or create the znode with data before its children`;
+  throw new InvalidArgumentError(message, { op: "set", path });
+}
+
+/** Like `assertKeepsValue()`, for a caller that has not read the znode. A write needs no read permission. */
+export async function assertPathKeepsValue(client: Client, path: string, options: CallOptions): Promise<void> {
+  const stat = await ifReadable(client.exists(path, options)).catch((error: unknown) =>
+    Promise.reject(asNotApplied(error)),
+  );
+  await assertKeepsValue(client, path, stat, options);
+}
+
+/** The servers never delete a znode that is not ephemeral and has never had children, so its ancestors stay too. */
+async function hasLastingDescendant(client: Client, path: string, options: CallOptions): Promise<boolean> {
+  const names = (await ifReadable(client.children(path, options))) ?? [];
+  for (let start = 0; start < names.length; start += batchSize) {
+    const paths = names.slice(start, start + batchSize).map((name) => joinPath(path, name));
+    const stats = await Promise.all(paths.map((child) => ifReadable(client.exists(child, options))));
+    if (stats.some((stat) => stat?.ephemeralOwner === 0n && stat.cversion === 0)) return true;
+    for (const child of paths.filter((_, index) => (stats[index]?.numChildren ?? 0) > 0)) {
+      if (await hasLastingDescendant(client, child, options)) return true;
+    }
+  }
+  return false;
+}
+
+function ifReadable<T>(reading: Promise<T>): Promise<T | undefined> {
+  return reading.catch((error: unknown) => {
+    if (error instanceof NoNodeError || error instanceof NoAuthError) return undefined;
+    throw error;
+  });
+}
