@@ -24,13 +24,13 @@ function lease(): NodeLease {
 beforeEach(() => {
   loss = new AbortController();
   releases = 0;
-  term = new LatchTerm(lease(), "/l", async () => null);
+  term = new LatchTerm(lease(), "/l", { read: async () => null });
 });
 
 describe("LatchTerm", () => {
   it("starts as ended if its lease is already lost", async () => {
     loss.abort(new LeaseLostError("gone", { reason: "node-deleted" }));
-    const late = new LatchTerm(lease(), "/l", async () => null);
+    const late = new LatchTerm(lease(), "/l", { read: async () => null });
     expect(late.signal.reason).toMatchObject({ reason: "node-deleted" });
     expect([late.isHeld, late.mustStop]).toEqual([false, true]);
     await late.ended;
