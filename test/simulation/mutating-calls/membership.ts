@@ -15,7 +15,7 @@ const leader = [
   ...rowsOf<LeaderLatch>({ make: latchOf, isWarmOnly: true, warm: async (b) => (await lead(b))?.proclaim("B") }, [
     {
       name: "LeaderLatch.proclaim() with the same data",
-      write: (_, s) => s.clientA.set(path, "other"),
+      write: (_, s) => s.clientA.set(path, "0000000000000001\nother"),
       call: (b) => b.proclaim("B"),
     },
     {
