@@ -266,15 +266,26 @@ describe.skipIf(missing("Spring Cloud Zookeeper") !== undefined)("Spring", () =>
       await Promise.all([mutex.run(() => {}), waitForWaiter(mutex).then(() => spring.call("leave"))]);
     });
 
-    test.each([recipe, "LeaderLatch"])(`${recipe} and a LeaderLatch both lead if %s joins first`, async (first) => {
-      const lead = async (): Promise<void> => {
-        await spring.call(`start${recipe}`, argument);
-        await eventually(() => spring.call("leads"));
-      };
+    const lead = async (): Promise<void> => {
+      await spring.call(`start${recipe}`, argument);
+      await eventually(() => spring.call("leads"));
+    };
+
+    test(`a LeaderLatch waits while ${recipe} leads`, async () => {
+      await lead();
       const latch = new LeaderLatch(client, path);
-      if (first === recipe) await lead();
+      const leading = latch.run(() => "led");
+      await eventually(async () => expect(await client.children(path)).toHaveLength(2));
+      await client.sync(path, { quorum: true });
+      expect(latch.isLeader).toBe(false);
+      await spring.call("leave");
+      expect(await leading).toBe("led");
+    });
+
+    test(`${recipe} also leads if a LeaderLatch has joined first`, async () => {
+      const latch = new LeaderLatch(client, path);
       const leaders = await latch.run(async () => {
-        if (first !== recipe) await lead();
+        await lead();
         return [await spring.call("leads"), latch.isLeader];
       });
       expect(leaders).toEqual([true, true]);
