@@ -10,12 +10,22 @@ import {
   type Span,
   type Syntax,
 } from "@quorate/core/internal";
+import { type Spelling, Verbatim } from "./spelling.ts";
+import { StoredText } from "./stored-text.ts";
 
 type SmolToml = typeof import("smol-toml");
 
 const longText = `"""[^"\\\\]*(?:(?:\\\\[^]|"(?!""))[^"\\\\]*)*"{3,5}|'''[^']*(?:'(?!'')[^']*)*'{3,5}`;
 const shortText = `"[^"\\\\\\n]*(?:\\\\.[^"\\\\\\n]*)*"|'[^'\\n]*'`;
 const anyKey = `(?:${shortText}|[\\w-]+)`;
+
+/** Other languages read `1` and `1.0` as different types, and keep microseconds. */
+const spelling: Spelling = {
+  of: (text, { start, end }, value) => {
+    const source = text.slice(start, end);
+    return typeof value === "string" || source === String(value) ? undefined : source;
+  },
+};
 
 export function tomlSyntax({ parse }: SmolToml): Syntax {
   const notation = {
@@ -37,6 +47,7 @@ export function tomlSyntax({ parse }: SmolToml): Syntax {
   } as const;
   return {
     hasComments: true,
+    sourceText: (text, ...edit) => new StoredText(text, spelling, ...edit),
     locate: (document) => new TomlTables(new Reader(document, notation)).read(),
     normalize: (value) => {
       if (value === undefined || typeof value === "function" || typeof value === "symbol") return undefined;
@@ -213,6 +224,7 @@ function textOf(value: string): string {
 }
 
 function inline(value: unknown, { like = "" }: { readonly like?: string | undefined }): string {
+  if (value instanceof Verbatim) return value.text;
   if (typeof value === "string")
     return /^'[^']/.test(like) && /^[\x20-\x26\x28-\x7e]*$/.test(value) ? `'${value}'` : textOf(value);
   if (typeof value === "number") return numberOf(value, like);

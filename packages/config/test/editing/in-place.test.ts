@@ -102,7 +102,7 @@ const cases: Readonly<Record<Documents, readonly Case[]>> = {
       "changing an alias but not its anchor",
       "a: &a\n  x: 1\nb: *a\n",
       (d) => void (d.b.x = 2),
-      "a: &a\n  x: 1\nb:\n  x: 2\n",
+      "a: &a\n  x: 1\nb:\n  <<: *a\n  x: 2\n",
     ],
     [
       "changing an anchor and its alias together",

@@ -85,13 +85,15 @@ function rewritten(syntax: Syntax, data: Uint8Array, before: unknown, after: unk
   const splices: Splice[] = [];
   const root = syntax.locate(text);
   const documentSyntax = { ...syntax, ...syntax.overridesFor?.(text, root) };
-  const editing = { text, syntax: documentSyntax, step, inexact: inexactNumbers(text), ...strategy, splices };
+  const source = syntax.sourceText?.(text, root, before, after, strategy.movesText);
+  const editing = { text, source, syntax: documentSyntax, step, inexact: inexactNumbers(text), ...strategy, splices };
   edit(editing, root, before, after, []);
   const result = spliced(
     text,
     splices.map((splice) => ({ ...splice, text: splice.text.replaceAll(/\r?\n/g, lineEnd) })),
   );
-  const document = lacksFinalLineEnd ? result.replace(/\r?\n$/, "") : result;
+  const finished = documentSyntax.finish?.(result) ?? result;
+  const document = lacksFinalLineEnd ? finished.replace(/\r?\n$/, "") : finished;
   // An empty znode counts as missing.
   return encodedLike(data, document || lineEnd);
 }

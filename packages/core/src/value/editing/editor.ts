@@ -4,7 +4,7 @@ import { assertExact, type InexactNumbers, numbersIn } from "./exact-numbers.ts"
 import { type Origins, withComments, withMoves } from "./moved-items.ts";
 import { isSame, type Members, partnersOf } from "./same.ts";
 import { beginsLine, commentAfter, lineAfter, lineBegin, marginAt, marginOf, type Splice, spliced } from "./splices.ts";
-import type { Child, Span, Style, Syntax } from "./syntax.ts";
+import type { Child, SourceText, Span, Style, Syntax } from "./syntax.ts";
 
 /** Records the splices that turn `before` into `after`, touching only the parts that differ. @throws EditError */
 export function edit(editing: Editing, span: Span, before: unknown, after: unknown, path: Path, parent?: Span): void {
@@ -13,7 +13,8 @@ export function edit(editing: Editing, span: Span, before: unknown, after: unkno
   if (isReplaced(editing, span, before, after)) {
     const { start, end } = span;
     const style = { like: text.slice(start, end), indentation: marginAt(text, start), isInFlow: parent?.isInFlow };
-    splices.push({ start, end, text: written(editing, after, path, style) });
+    const keptTag = text[start] === "!" ? undefined : span.tag;
+    splices.push({ start, end, text: written(editing, after, path, { ...style, keptTag }) });
   } else if (isRecord(after)) {
     // A document with only comments reads as null.
     editChildren(editing, span, entriesOf(editing, span, isRecord(before) ? before : {}, after, path), path);
@@ -149,6 +150,8 @@ export interface Editing extends Strategy {
   /** One step of indentation. */
   readonly step: string;
   readonly inexact: InexactNumbers;
+  /** Undefined if moved values are written like new ones. */
+  readonly source?: SourceText | undefined;
   /** The changes so far. */
   readonly splices: Splice[];
 }
@@ -176,15 +179,16 @@ export type Wanted =
 
 /** The text of a new value. @throws EditError */
 function written(
-  { syntax, step, inexact, quotesLines }: Editing,
+  { syntax, step, inexact, quotesLines, source }: Editing,
   value: unknown,
   path: Path,
   style: Omit<Style, "step">,
-  write: (style: Style) => string = (complete) => syntax.inline(value, complete),
+  write: (spelled: unknown, style: Style) => string = (spelled, complete) => syntax.inline(spelled, complete),
 ): string {
   assertExact(value, inexact.all, path);
+  const spelled = source === undefined ? value : source.valueAt(path, value, style.keptTag);
   try {
-    return write({ ...style, step, quotesLines });
+    return write(spelled, { ...style, step, quotesLines });
   } catch (error) {
     throw new EditError(error instanceof EditError ? error.message : "cannot be written in this format", path);
   }
@@ -253,8 +257,11 @@ function linesOf(editing: Editing, parent: Span, { key, value, sibling, copiesSt
     like: sibling && copiesStyle ? text.slice(sibling.span.start, sibling.span.end) : undefined,
     sibling: sibling && text.slice(sibling.start, sibling.end),
     omitsKey: copiesStyle && sibling?.colon !== undefined,
+    keyText: key === undefined ? undefined : editing.source?.keyAt(path),
   };
-  const lines = written(editing, value, path, style, (complete) => syntax.lines(key, value, parent, complete));
+  const lines = written(editing, value, path, style, (spelled, complete) =>
+    syntax.lines(key, spelled, parent, complete),
+  );
   const margin = sibling === undefined ? "" : marginOf(text, sibling.start);
   return lines.replaceAll(/\n(?!\n|$)/g, () => `\n${margin}`);
 }
@@ -327,7 +334,7 @@ function editFlow(editing: Editing, span: Span, wanted: readonly Wanted[], path:
     // Sibling map entries are unrelated, so their style is not copied.
     const like = sibling && item.key === undefined ? text.slice(sibling.span.start, sibling.span.end) : undefined;
     const indentation = gap.includes("\n") ? gap.slice(gap.lastIndexOf("\n") + 1) : undefined;
-    const name = item.key === undefined ? "" : nameBeside(editing, item.key, sibling);
+    const name = item.key === undefined ? "" : nameBeside(editing, item.key, sibling, path);
     const style = { like, indentation, isInFlow: span.isInFlow };
     const entry = name + written(editing, item.value, [...path, item.key ?? i], style);
     if (previous !== undefined) splices.push(...entryAfter(editing, span, previous, gap, entry));
@@ -357,10 +364,11 @@ function entryAfter(editing: Editing, { end }: Span, previous: Child, gap: strin
 }
 
 /** Formats the name with the sibling's spacing: `"a":1` or `"a": 1`. */
-function nameBeside({ text, syntax }: Editing, key: string, sibling: Child | undefined): string {
+function nameBeside({ text, syntax, source }: Editing, key: string, sibling: Child | undefined, path: Path): string {
   const sign = /\s*[:=]\s*$/;
   const found = sibling && sign.exec(text.slice(sibling.start, sibling.span.start))?.[0];
-  const name = syntax.name(key);
+  const keyText = source?.keyAt([...path, key]);
+  const name = keyText === undefined ? syntax.name(key) : `${keyText}: `;
   if (found === undefined) return name;
   // In YAML, only a quoted key may lack the space after its colon.
   if (found.endsWith(":") && !name.startsWith('"')) return name;

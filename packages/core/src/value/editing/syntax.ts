@@ -5,6 +5,14 @@
 export interface Syntax {
   /** Whether `#` comments are allowed between brackets. */
   readonly hasComments: boolean;
+  /**
+   * Without this method, moved values are written like new ones.
+   *
+   * @param mergesAliases whether a changed alias of a map may become a merge key
+   */
+  sourceText?(text: string, root: Span, before: unknown, after: unknown, mergesAliases: boolean): SourceText;
+  /** Corrects the edited document as a whole. */
+  finish?(text: string): string;
   locate(text: string): Span;
   /** The members that this document needs instead of the usual ones; undefined if it needs none. */
   overridesFor?(text: string, root: Span): Partial<Syntax> | undefined;
@@ -18,6 +26,14 @@ export interface Syntax {
   name(key: string): string;
   /** Formats a new entry or item of a block, without a final line break. `key` is undefined for a list item. */
   lines(key: string | undefined, value: unknown, parent: Span, style: Style): string;
+}
+
+/** The stored text of the parts of the new value. Both methods throw `EditError` if it cannot be kept. */
+export interface SourceText {
+  /** The value with `Verbatim` parts. `keptTag` is a tag that stays before it. */
+  valueAt(path: readonly PropertyKey[], value: unknown, keptTag?: string): unknown;
+  /** The text of the path's last key; undefined for the usual text. */
+  keyAt(path: readonly PropertyKey[]): string | undefined;
 }
 
 /** The formatting of the text around a new value. */
@@ -36,6 +52,10 @@ export interface Style {
   readonly isInFlow?: boolean | undefined;
   /** Whether the lines replace an entry from its `colon` on. */
   readonly omitsKey?: boolean | undefined;
+  /** The text of a new entry's key, if it differs from the usual text. */
+  readonly keyText?: string | undefined;
+  /** A tag that stays in the document, before the new value. */
+  readonly keptTag?: string | undefined;
 }
 
 /** The location and structure of a value in a document. */
@@ -50,6 +70,12 @@ export interface Span extends Extent {
   readonly prefix?: readonly string[] | undefined;
   /** Whether it is a reference to a value elsewhere in the document. */
   readonly isAlias?: boolean | undefined;
+  /** The value that an alias refers to. */
+  readonly target?: Span | undefined;
+  /** Its YAML tag, such as `!env`. */
+  readonly tag?: string | undefined;
+  /** Whether its tag means more than the decoded value shows. `!!str` does not. */
+  readonly hasOwnType?: boolean | undefined;
   /** Whether its children are between YAML's brackets. Unlike `layout`, this includes the map in `[a: b]`. */
   readonly isInFlow?: boolean | undefined;
   /** Whether it is a block list whose items can exchange their lines. */
@@ -62,6 +88,10 @@ export interface Span extends Extent {
 export interface Child extends Extent {
   /** Undefined for an item. */
   readonly key?: string | undefined;
+  /** The text of a YAML key that is not a string for every reader, such as `404` or `on`. */
+  readonly keyText?: string | undefined;
+  /** Whether it is YAML's merge key. */
+  readonly isMerge?: boolean | undefined;
   /** The offset of a YAML entry's colon. The key is never written again, because `0` would become `"0"`. */
   readonly colon?: number | undefined;
   /** Further, non-contiguous parts of the child's text. */

@@ -1,0 +1,175 @@
+import { groupBy, isSame } from "@quorate/core/internal";
+import {
+  type Change,
+  findParts,
+  identityOf,
+  isCollection,
+  isSameKind,
+  type Key,
+  partsOf,
+  type StoredPart,
+} from "./stored-parts.ts";
+
+/** The number of candidates that one value is compared with, which keeps the time linear. */
+const maxCandidates = 16;
+
+/**
+ * Finds the stored parts that an edit has moved or copied. A scalar has no identity, so this compares values. Each
+ * method returns all candidates that are equally likely.
+ */
+export class OriginFinder {
+  /** The stored scalars that equal a new one. Removed ones come first, and then overwritten ones. */
+  readonly #byValue: ReadonlyMap<unknown, StoredPart[]>;
+  /** The same scalars by key and value, and the entries whose unquoted key is not a string for every reader. */
+  readonly #byEntry: ReadonlyMap<unknown, StoredPart[]>;
+  readonly #byKey: ReadonlyMap<unknown, StoredPart[]>;
+  readonly #taggedByValue: ReadonlyMap<unknown, StoredPart[]>;
+  readonly #sources = new Map<Change, readonly StoredPart[]>();
+  readonly #items = new Map<StoredPart, Map<unknown, StoredPart[]>>();
+
+  constructor(root: StoredPart, change: Change) {
+    const [values, keys] = [new Set<unknown>(), new Set<unknown>()];
+    let hasCollection = false;
+    const collect = ({ value, key, changes, place }: Change): void => {
+      if (!isCollection(value)) values.add(identityOf(value));
+      else hasCollection ||= !isSameKind(place?.value, value);
+      keys.add(key);
+      for (const inner of changes.values()) collect(inner);
+    };
+    collect(change);
+    const found = findParts(root, (value, { key, keyText, span }) => {
+      if (keyText !== undefined && keys.has(key)) return true;
+      return isCollection(value) ? hasCollection && span.tag !== undefined : values.has(identityOf(value));
+    }).toSorted((a, b) => rankOf(b) - rankOf(a));
+    const scalars = found.filter(({ value }) => !isCollection(value));
+    this.#byValue = groupBy(scalars, ({ value }) => identityOf(value));
+    this.#byEntry = groupBy(scalars, ({ key, value }) => entryOf(key, value));
+    this.#byKey = groupBy(
+      found.filter(({ child }) => child.keyText !== undefined),
+      ({ key }) => key,
+    );
+    this.#taggedByValue = groupBy(
+      found.filter(({ span }) => span.tag !== undefined),
+      ({ value }) => taggedIdentityOf(value),
+    );
+  }
+
+  /** The stored parts that a scalar comes from, as a part of a collection or by itself; none if it is new. */
+  ofScalar(change: Change): readonly StoredPart[] {
+    const { value, key, parent, place } = change;
+    const inSources =
+      parent === undefined ? [] : this.ofCollection(parent).flatMap((source) => this.#in(source, change));
+    if (inSources.length > 0) return inSources;
+    const isSwapped = ({ fate }: StoredPart): boolean =>
+      place !== undefined && typeof fate === "object" && isSame(fate.now, place.value);
+    // As in `draft.mode = { file: draft.mode }`.
+    const isWrapped = (part: StoredPart, outer = parent): boolean =>
+      outer !== undefined && (outer.place === part || (outer.parent !== undefined && isWrapped(part, outer.parent)));
+    const isItem = typeof key === "number";
+    const isRelated = (part: StoredPart): boolean => {
+      if (isSameKind(parent?.place?.value, parent?.value)) return !isItem;
+      let left = maxCandidates;
+      for (const name of part.parent?.parts.keys() ?? []) {
+        if (typeof name === "string" && parent?.changes.has(name) === true) return true;
+        if (--left === 0) break;
+      }
+      return false;
+    };
+    // A whole number is often equal by chance to one under another key of an unrelated collection.
+    const hasMoved = (part: StoredPart): boolean =>
+      part.fate === "removed" ||
+      isSwapped(part) ||
+      isWrapped(part) ||
+      (part.isRemoved &&
+        (part.key === key || (place === undefined && (!Number.isInteger(value) || isRelated(part))))) ||
+      (part.fate !== undefined && (part.span.tag !== undefined || (isItem && part.parent === place?.parent)));
+    const moved = firstOf(this.#byValue, identityOf(value)).filter(hasMoved);
+    return best(moved, (part) => Number(part.key === key) + Number(part.parent === parent?.place));
+  }
+
+  /** The stored scalars that had this value before the edit overwrote them. */
+  overwritten(value: unknown): readonly StoredPart[] {
+    return firstOf(this.#byValue, identityOf(value)).filter(({ fate }) => typeof fate === "object");
+  }
+
+  /** The stored parts that have this value and a tag. */
+  tagged(value: unknown): readonly StoredPart[] {
+    return firstOf(this.#taggedByValue, taggedIdentityOf(value)).filter((part) => isSame(part.value, value));
+  }
+
+  /** The stored entries with a key that is not a string for every reader, and with this value. */
+  ofEntry(key: string, value: unknown): readonly StoredPart[] {
+    return firstOf(this.#byKey, key).filter((part) => isSame(part.value, value));
+  }
+
+  /** The stored collections that a collection is a copy of, perhaps with changes. */
+  ofCollection(change: Change): readonly StoredPart[] {
+    const sources = this.#sources.get(change) ?? this.#findSources(change);
+    this.#sources.set(change, sources);
+    return sources;
+  }
+
+  #findSources(change: Change): readonly StoredPart[] {
+    const { value, place, parent, changes, key } = change;
+    const outer = parent === undefined ? [] : this.ofCollection(parent).flatMap((source) => this.#in(source, change));
+    if (outer.length > 0) return outer.slice(0, maxCandidates);
+    const votes = new Map<StoredPart, number>();
+    for (const [name, { value: item }] of changes) {
+      const equal = isCollection(item) ? [] : firstOf(this.#byEntry, entryOf(name, item));
+      for (const { parent: source } of [...equal, ...firstOf(this.#byKey, name)]) {
+        if (source === undefined || source === place || !isSameKind(source.value, value)) continue;
+        votes.set(source, (votes.get(source) ?? 0) + 1);
+      }
+    }
+    const parts = partsOf(value);
+    const equalParts = (source: StoredPart): number =>
+      parts.filter(([name, item]) => this.#in(source, { key: name, value: item }).length > 0).length;
+    const isInPlace = isSameKind(place?.value, value);
+    const isSource = (source: StoredPart): boolean => {
+      if (source.isRemoved) return !isInPlace || equalParts(source) > parts.length - changes.size;
+      // One changed scalar is an assignment, even if it makes two collections equal.
+      if (isInPlace) return changes.size > 1 && equalParts(source) >= Math.max(2, parts.length - changes.size + 2);
+      const shared = Array.isArray(value)
+        ? equalParts(source)
+        : parts.filter(([name]) => source.parts.has(name)).length;
+      return shared * 2 > Math.min(parts.length, source.parts.size);
+    };
+    const candidates = [...votes].toSorted((a, b) => b[1] - a[1]).map(([source]) => source);
+    return best(candidates.slice(0, maxCandidates).filter(isSource), (source) => {
+      const isWhole = source.parts.size === parts.length;
+      return 16 * equalParts(source) + 8 * Number(isWhole) + 2 * rankOf(source) + Number(source.key === key);
+    });
+  }
+
+  /** The parts of `source` that have the key and the value. An item may have another index. */
+  #in(source: StoredPart, { key, value }: Pick<Change, "key" | "value">): StoredPart[] {
+    const part = source.parts.get(key ?? "");
+    if (part !== undefined && isSame(part.value, value)) return [part];
+    if (typeof key !== "number" || isCollection(value)) return [];
+    const items =
+      this.#items.get(source) ??
+      groupBy(source.parts.values(), (item) => (isCollection(item.value) ? item : identityOf(item.value)));
+    this.#items.set(source, items);
+    return firstOf(items, identityOf(value));
+  }
+}
+
+const rankOf = (part: StoredPart): number => (part.isRemoved ? 2 : Number(part.fate !== undefined));
+
+const taggedIdentityOf = (value: unknown): unknown =>
+  isCollection(value) ? `\0${Object.keys(value as object).length}` : identityOf(value);
+
+/** The items of a list have no key. */
+function entryOf(key: Key | undefined, scalar: unknown): string {
+  return `${typeof key === "string" ? key : ""}\0${typeof scalar}\0${String(identityOf(scalar))}`;
+}
+
+function firstOf(groups: ReadonlyMap<unknown, StoredPart[]>, key: unknown): StoredPart[] {
+  return groups.get(key)?.slice(0, maxCandidates) ?? [];
+}
+
+function best(parts: readonly StoredPart[], scoreOf: (part: StoredPart) => number): StoredPart[] {
+  const scores = parts.map(scoreOf);
+  const highest = Math.max(...scores);
+  return parts.filter((_, i) => scores[i] === highest);
+}

@@ -1,0 +1,164 @@
+import { EditError, isRecord, type SourceText, type Span } from "@quorate/core/internal";
+import { OriginFinder } from "./origin-finder.ts";
+import { type Spelling, Verbatim } from "./spelling.ts";
+import { type Change, changeOf, isCollection, isSameKind, type Key, partsOf, StoredPart } from "./stored-parts.ts";
+
+type Path = readonly PropertyKey[];
+
+const integer = /^(?:0|-?[1-9]\d*)$/;
+
+/** Gives the values that an edit writes the text that they had in the document. */
+export class StoredText implements SourceText {
+  readonly #text: string;
+  readonly #spelling: Spelling;
+  readonly #root: Change;
+  readonly #origins: OriginFinder;
+  readonly #mergesAliases: boolean;
+  readonly #hasIntegerKeys = new Map<Change, boolean>();
+  readonly #changedSpans: ReadonlySet<Span>;
+
+  /** @param mergesAliases whether a changed alias of a map may become a merge key */
+  constructor(text: string, spelling: Spelling, span: Span, before: unknown, after: unknown, mergesAliases: boolean) {
+    const stored = new StoredPart(before, { start: span.start, end: span.end, span });
+    this.#text = text;
+    this.#spelling = spelling;
+    this.#root = changeOf(after, stored);
+    this.#origins = new OriginFinder(stored, this.#root);
+    this.#mergesAliases = mergesAliases;
+    this.#changedSpans = changedSpans(this.#root, new Set());
+  }
+
+  valueAt(path: Path, value: unknown, keptTag?: string): unknown {
+    const change = this.#changeAt(path);
+    if (change === undefined) return value;
+    return this.#merged(change, path) ?? this.#spelled(change, path, keptTag);
+  }
+
+  keyAt(path: Path): string | undefined {
+    const parent = this.#changeAt(path.slice(0, -1));
+    return parent && this.#keyIn(parent, path.at(-1) as string, path);
+  }
+
+  #changeAt(path: Path): Change | undefined {
+    return path.reduce<Change | undefined>((change, key) => change?.changes.get(key as Key), this.#root);
+  }
+
+  /** `<<: *alias` and the changed keys; undefined if that would not give the new value. */
+  #merged(change: Change, path: Path): unknown {
+    const { place, value, places, changes } = change;
+    if (!this.#mergesAliases || place?.child.span.isAlias !== true || !isRecord(value)) return undefined;
+    const keepsKeys = isRecord(place.value) && places.size === Object.keys(place.value).length;
+    if (!keepsKeys || this.#changedSpans.has(place.span) || place.span.tag !== undefined) return undefined;
+    const { start, end } = place.child.span;
+    const entries = [...changes].map(([key, inner]) => {
+      const at = [...path, key];
+      return [verbatim(this.#keyIn(change, key as string, at), key), this.#spelled(inner, at)] as const;
+    });
+    return new Map([[new Verbatim("<<"), new Verbatim(this.#text.slice(start, end))], ...entries]);
+  }
+
+  #spelled(change: Change, path: Path, keptTag?: string): unknown {
+    const { value, place } = change;
+    if (!isCollection(value)) return verbatim(this.#scalar(change, path), value);
+    const isInPlace = isSameKind(place?.value, value);
+    if (!isInPlace || place?.span.tag !== keptTag) this.#assertUntagged(place, path);
+    const sources = this.#origins.ofCollection(change);
+    const tagged = isInPlace || sources.length > 0 ? sources : this.#origins.tagged(value);
+    for (const source of tagged) this.#assertUntagged(source, path);
+    return this.#collection(value, path, (key, at) => {
+      const inner = change.changes.get(key);
+      const spelled = inner ? this.#spelled(inner, at) : this.#copied(change.places.get(key) as StoredPart, at);
+      return [typeof key === "string" ? this.#keyIn(change, key, at) : undefined, spelled];
+    });
+  }
+
+  /** A part that the edit has not touched, but must write again. */
+  #copied(part: StoredPart, path: Path): unknown {
+    if (!isCollection(part.value)) return verbatim(this.#textOf([part], path), part.value);
+    this.#assertUntagged(part, path);
+    return this.#collection(part.value, path, (key, at, item) => {
+      const inner = part.parts.get(key);
+      return inner === undefined ? [undefined, item] : [inner.child.keyText, this.#copied(inner, at)];
+    });
+  }
+
+  #collection(
+    value: unknown,
+    path: Path,
+    spell: (key: Key, path: Path, item: unknown) => readonly [keyText: string | undefined, item: unknown],
+  ): unknown {
+    const parts = partsOf(value).map(([key, item]) => {
+      const [keyText, spelled] = spell(key, [...path, key], item);
+      return [verbatim(keyText, key), spelled] as const;
+    });
+    if (Array.isArray(value)) return parts.map(([, item]) => item);
+    return parts.some(([key]) => key instanceof Verbatim) ? new Map(parts) : Object.fromEntries(parts);
+  }
+
+  #scalar(change: Change, path: Path): string | undefined {
+    const { value, place } = change;
+    const origins = this.#origins.ofScalar(change);
+    if (origins.length > 0) return this.#textOf(origins, path);
+    if (place !== undefined) {
+      const replacement = this.#spelling.replacing?.(this.#text, place.span, value);
+      if (replacement !== undefined) return replacement;
+      this.#assertUntagged(place, path);
+    } else {
+      // As in `draft.previous = draft.version; draft.version = 2`. Whole numbers are often equal by chance.
+      const text = this.#textOf(this.#origins.overwritten(value), path);
+      if (text !== undefined && Number.isInteger(value)) throw new EditError(unknownOrigin, path);
+      if (text !== undefined) return text;
+    }
+    if (this.#origins.tagged(value).some(({ span }) => span.hasOwnType === true)) {
+      throw new EditError("equals a value that has a tag, so it is unknown whether it needs that tag", path);
+    }
+    return undefined;
+  }
+
+  #textOf(origins: readonly StoredPart[], path: Path): string | undefined {
+    const texts = new Set(origins.map(({ span, value }) => this.#spelling.of(this.#text, span, value)));
+    if (texts.size > 1) throw new EditError(unknownOrigin, path);
+    return [...texts][0];
+  }
+
+  #assertUntagged(part: StoredPart | undefined, path: Path): void {
+    if (part?.span.hasOwnType === true) throw new EditError("would lose its tag", path);
+  }
+
+  #keyIn(map: Change, key: string, path: Path): string | undefined {
+    const own = map.places.get(key);
+    if (own !== undefined) return own.child.keyText;
+    const sources = this.#origins.ofCollection(map);
+    const copied = sources.flatMap((source) => source.parts.get(key) ?? []);
+    if (copied.length === 0 && integer.test(key)) {
+      const hasIntegerKeys = this.#hasIntegerKeys.get(map) ?? integerKeysIn(map.place ? [map.place] : sources);
+      this.#hasIntegerKeys.set(map, hasIntegerKeys);
+      if (hasIntegerKeys) return key;
+    }
+    const moved = (): StoredPart[] =>
+      this.#origins.ofEntry(key, map.changes.get(key)?.value).filter(({ isRemoved }) => isRemoved);
+    const texts = new Set((copied.length > 0 ? copied : moved()).map(({ child }) => child.keyText));
+    if (texts.size > 1) throw new EditError(unknownOrigin, path);
+    return [...texts][0];
+  }
+}
+
+const unknownOrigin = "may be a copy of a stored value that has another spelling";
+
+const verbatim = (text: string | undefined, value: unknown): unknown =>
+  text === undefined ? value : new Verbatim(text);
+
+/** Whether the maps have integer keys, and all of those are unquoted. */
+function integerKeysIn(maps: readonly StoredPart[]): boolean {
+  const entries = maps.flatMap(({ parts }) => [...parts.values()]).filter(({ key }) => integer.test(String(key)));
+  return entries.length > 0 && entries.every(({ child }) => child.keyText !== undefined);
+}
+
+/** The text that the edit changes or removes. An alias of it cannot serve as a merge key. */
+function changedSpans({ place, changes }: Change, into: Set<Span>): Set<Span> {
+  if (place === undefined || place.child.span.isAlias === true) return into;
+  into.add(place.span);
+  for (const part of place.parts.values()) if (part.fate === "removed") into.add(part.child.span);
+  for (const inner of changes.values()) changedSpans(inner, into);
+  return into;
+}

@@ -1,0 +1,122 @@
+import { describe, expect, test } from "vitest";
+import { codecNamed } from "../../src/codecs.ts";
+import { type Change, updated } from "../support/updated.ts";
+
+const rename: Change = (d) => {
+  d.b = d.a;
+  delete d.a;
+};
+const base = "a: &a\n  num: 1\n  flag: off\n  mode: 0640\n";
+
+describe.each(["edit", "update"] as const)("%s()", (op) => {
+  const run = (text: string, change: Change, codec: "yaml" | "toml" = "yaml") =>
+    updated(codec, text, change, undefined, op);
+
+  test.each<[string, string, Change, string]>([
+    ["a switch unquoted in place of one", "a: on\nb: [Yes]\n", () => ({ a: "off", b: ["No"] }), "a: off\nb: [No]\n"],
+    [
+      "a switch quoted in place of a string",
+      'a: "on"\nb: x\nc: off\n',
+      (d) => void (d.a = d.b = "off"),
+      'a: "off"\nb: "off"\nc: off\n',
+    ],
+    ["a merge key for a changed alias", `${base}b: *a\n`, (d) => void (d.b.num = 2), `${base}b:\n  <<: *a\n  num: 2\n`],
+    [
+      "a merge key between brackets",
+      `${base}b: [*a]\n`,
+      (d) => void (d.b[0].flag = "on"),
+      `${base}b: [{ <<: *a, flag: on }]\n`,
+    ],
+    [
+      "the text of an alias that loses a key",
+      `${base}b: *a\n`,
+      (d) => void delete d.b.num,
+      `${base}b:\n  flag: off\n  mode: 0640\n`,
+    ],
+    [
+      "the text of an aliased list",
+      "a: &a [off]\nb: *a\n",
+      (d) => void d.b.push(1),
+      "a: &a [off]\nb:\n  - off\n  - 1\n",
+    ],
+    ["the text of a renamed scalar", "a: 0640\n", rename, "b: 0640\n"],
+    [
+      "the text of a renamed map",
+      "a:\n  t: !env T\n  v: 1.10\n  d: 2024-05-01\n",
+      rename,
+      "b:\n  t: !env T\n  v: 1.10\n  d: 2024-05-01\n",
+    ],
+    [
+      "the text of a changed copy",
+      base,
+      (d) => void (d.b = { ...d.a, num: 2 }),
+      `${base}b:\n  num: 2\n  flag: off\n  mode: 0640\n`,
+    ],
+    ["the text of swapped scalars", "a: !env A\nb: x\n", (d) => ({ a: d.b, b: d.a }), "a: x\nb: !env A\n"],
+    ["the text of items between brackets", "[!env A, 1.10, off]\n", (d) => d.toReversed(), "[off, 1.10, !env A]\n"],
+    ["a number that equals an untouched one as usual", "a: 0640\n", (d) => void (d.b = 640), "a: 0640\nb: 640\n"],
+    [
+      "the tag of a replaced string",
+      "a: !env A\nb: !env &b B\nc: !env |\n  C\n",
+      () => ({ a: "X", b: "Y1", c: "Z" }),
+      "a: !env X\nb: !env &b Y1\nc: !env Z\n",
+    ],
+    [
+      "copied keys as they were",
+      'a:\n  404: x\n  "500": z\n  1.10: w\n',
+      rename,
+      'b:\n  404: x\n  "500": z\n  1.10: w\n',
+    ],
+    [
+      "a merged key as it was",
+      "a: &a {404: x}\nb:\n  <<: *a\n",
+      (d) => void (d.b[404] = "z"),
+      "a: &a {404: x}\nb:\n  <<: *a\n  404: z\n",
+    ],
+    [
+      "a new integer key like its siblings",
+      'a: {1: x}\nb: {"1": x}\n',
+      (d) => void (d.a[2] = d.b[2] = "z"),
+      'a: {1: x, 2: z}\nb: {"1": x, "2": z}\n',
+    ],
+    ["an emptied map as YAML", "a: 1\n", () => ({}), "---\n{}\n"],
+    ["an emptied list as YAML", "# ids\r\n- 1\r\n", () => [], "# ids\r\n---\r\n[]\r\n"],
+    ["one document start", "---\na: 1\n", () => ({}), "---\n{}\n"],
+    ["a block after an emptied map", "---\n{}\n", () => ({ a: 1 }), "---\na: 1\n"],
+  ])("writes %s", async (_, before, change, after) => {
+    expect(await run(before, change)).toBe(after);
+  });
+
+  test("keeps the floats and microseconds of a renamed TOML table", async () => {
+    expect(await run("[a]\nr = 1.0\nat = 2024-05-01T07:30:00.123456Z\n", rename, "toml")).toContain(
+      "b = { r = 1.0, at = 2024-05-01T07:30:00.123456Z }",
+    );
+  });
+
+  test.each<[string, string, Change]>([
+    ["a number in place of a tagged string", "a: !env A\n", (d) => void (d.a = 5)],
+    ["a map in place of a tagged string", "a: !env A\n", (d) => void (d.a = { b: 1 })],
+    ["a renamed list that has a tag", "a: !join [[x], [z]]\n", rename],
+    ["a string that may be a copy of a tagged one", "a: !env A\n", (d) => void (d.b = d.a)],
+    ["a copy of one of two maps that differ only in spelling", 'a: {x: off}\nb: {x: "off"}\n', (d) => void (d.c = d.a)],
+  ])("rejects %s, and names set()", async (_, before, change) => {
+    await expect(run(before, change)).rejects.toMatchObject({
+      code: "CONFIG_INVALID",
+      message: expect.stringContaining("set()"),
+    });
+  });
+});
+
+test("the YAML codec encodes an empty map as YAML", async () => {
+  expect(Buffer.from((await codecNamed("yaml")).encode({})).toString()).toBe("---\n{}\n");
+});
+
+test.each([
+  ["1.1: a\n1.10: b\n007: c\nnull: d\nTrue: e\n", { "1.1": "a", "1.10": "b", "007": "c", null: "d", True: "e" }],
+  ["1234567890123456789: a\n", { "1234567890123456789": "a" }],
+  ["a: &a {0x10: x}\nb: {<<: *a}\n", { a: { "0x10": "x" }, b: { "0x10": "x" } }],
+  ["&k 1.10: a\nb: *k\n", { "1.10": "a", b: 1.1 }],
+  ['404: a\n"404": b\n', { 404: "b" }],
+])("the YAML codec reads the keys of %j as written", async (text, value) => {
+  expect((await codecNamed("yaml")).decode(Buffer.from(text))).toEqual(value);
+});
