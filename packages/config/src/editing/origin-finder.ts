@@ -1,4 +1,4 @@
-import { groupBy, isSame } from "@quorate/core/internal";
+import { type Child, groupBy, isSame } from "@quorate/core/internal";
 import {
   type Change,
   findParts,
@@ -27,7 +27,8 @@ export class OriginFinder {
   readonly #sources = new Map<Change, readonly StoredPart[]>();
   readonly #items = new Map<StoredPart, Map<unknown, StoredPart[]>>();
 
-  constructor(root: StoredPart, change: Change) {
+  /** @param mayHaveTags false if the document certainly has no tag */
+  constructor(root: StoredPart, change: Change, mayHaveTags: boolean) {
     const [values, keys] = [new Set<unknown>(), new Set<unknown>()];
     let hasCollection = false;
     const collect = ({ value, key, changes, place }: Change): void => {
@@ -37,10 +38,12 @@ export class OriginFinder {
       for (const inner of changes.values()) collect(inner);
     };
     collect(change);
-    const found = findParts(root, (value, { key, keyText, span }) => {
+    const matches = (value: unknown, { key, keyText, span }: Child): boolean => {
       if (keyText !== undefined && keys.has(key)) return true;
       return isCollection(value) ? hasCollection && span.tag !== undefined : values.has(identityOf(value));
-    }).toSorted((a, b) => rankOf(b) - rankOf(a));
+    };
+    const needsSearch = mayHaveTags || !isOneAssignment(change);
+    const found = (needsSearch ? findParts(root, matches) : []).toSorted((a, b) => rankOf(b) - rankOf(a));
     const scalars = found.filter(({ value }) => !isCollection(value));
     this.#byValue = groupBy(scalars, ({ value }) => identityOf(value));
     this.#byEntry = groupBy(scalars, ({ key, value }) => entryOf(key, value));
@@ -152,6 +155,13 @@ export class OriginFinder {
     this.#items.set(source, items);
     return firstOf(items, identityOf(value));
   }
+}
+
+/** Whether the edit only replaces one scalar, so that nothing has moved. */
+function isOneAssignment({ value, place, changes, places }: Change): boolean {
+  if (place === undefined) return false;
+  if (!isCollection(value)) return !isCollection(place.value);
+  return changes.size === 1 && places.size === place.parts.size && [...changes.values()].every(isOneAssignment);
 }
 
 const rankOf = (part: StoredPart): number => (part.isRemoved ? 2 : Number(part.fate !== undefined));

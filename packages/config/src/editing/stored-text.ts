@@ -23,7 +23,7 @@ export class StoredText implements SourceText {
     this.#text = text;
     this.#spelling = spelling;
     this.#root = changeOf(after, stored);
-    this.#origins = new OriginFinder(stored, this.#root);
+    this.#origins = new OriginFinder(stored, this.#root, text.includes("!"));
     this.#mergesAliases = mergesAliases;
     this.#changedSpans = changedSpans(this.#root, new Set());
   }

@@ -108,7 +108,7 @@ describe.each(["edit", "update"] as const)("%s()", (op) => {
 });
 
 test("the YAML codec encodes an empty map as YAML", async () => {
-  expect(Buffer.from((await codecNamed("yaml")).encode({})).toString()).toBe("---\n{}\n");
+  expect(Buffer.from(await (await codecNamed("yaml")).encode({})).toString()).toBe("---\n{}\n");
 });
 
 test.each([
