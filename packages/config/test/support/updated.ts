@@ -1,10 +1,9 @@
-import { type Schema } from "@quorate/core/internal";
+import { type Plan, planEdit, planUpdate, type Schema } from "@quorate/core/internal";
 import { TypedValue } from "@quorate/core/recipe";
 import type { CodecName } from "../../src/codecs.ts";
 import { loadCodec } from "../../src/codecs.ts";
 import { ConfigFormat } from "../../src/config-format.ts";
 import { ConfigInvalidError } from "../../src/errors.ts";
-import { planEdit, planUpdate } from "../../src/writing/plan-update.ts";
 
 // oxlint-disable-next-line typescript/no-explicit-any -- the tests mutate documents of any shape
 export type Change = (draft: any) => unknown;
@@ -30,7 +29,7 @@ export async function planned(
   change: Change,
   schema?: Schema,
   op: "update" | "edit" = "update",
-): ReturnType<typeof planUpdate> {
+): Promise<Plan<unknown>> {
   const loaded = await loadCodec(codec, { op: "open", path: "/a" });
   const [typed, untyped] = [schema, undefined].map((each) => {
     const format = new ConfigFormat<unknown>(loaded, each);

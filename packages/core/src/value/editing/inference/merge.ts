@@ -1,27 +1,32 @@
 import { types } from "node:util";
+import { partsOf } from "../../draft.ts";
 import { findDroppedEntries } from "../../dropped-entries.ts";
-import { type DecodeResult, type Format } from "../../format.ts";
+import { type DecodeResult } from "../../format.ts";
 import { type Invalid } from "../../issues.ts";
-import { isRecord, isReference, treeOf } from "../../values.ts";
+import { isRecord, isReference, isShared, treeOf } from "../../values.ts";
 import type { Path } from "../editor.ts";
 import { EditError, UnknownFormError } from "../errors.ts";
 import { isSame, type Members, member, valueAt } from "../same.ts";
-import { firstConverted } from "./conversions.ts";
-import { checkGuesses } from "./guesses.ts";
+import { firstConverted, type SchemaStrings, schemaStrings } from "./conversions.ts";
 import { continuedItems, type Pairing } from "./list-items.ts";
-import { type DraftPart, noPart, type Update } from "./sources.ts";
+import { type DraftPart, noPart, partAt, type Update } from "./sources.ts";
+import { assertNoStrippedKeyCopied, lacksStrippedKey } from "./stripped-keys.ts";
 
 const ambiguousInstance =
   "looks like the instance that it replaces, but would change the stored text; assign its stored form, such as a string";
 
+const unstoredInstance = "is an instance that the schema has added, and its stored form is unknown";
+const replacedObject = "is a new object in the place of one that has keys that the schema strips";
+
 /** Each key costs one validation of the whole document. */
 const maxKeysToRestore = 100;
 
-/** What `update()` warns of. */
-export interface Doubts {
-  readonly isGuess?: boolean;
-  /** The first scalar that is stored as the draft has it, and that the schema then converts. */
-  readonly converted?: Path | undefined;
+/** How a merged document reaches its readers. */
+export interface Target {
+  /** The value that readers will decode for a scalar or an instance. Undefined if `read()` encodes the document. */
+  readonly normalize: ((value: unknown) => unknown) | undefined;
+  /** The schema's output for a document, which it must not mutate. */
+  readonly read: (document: unknown) => Promise<DecodeResult<unknown>>;
 }
 
 /**
@@ -31,13 +36,17 @@ export interface Doubts {
  * @throws EditError
  */
 export async function mergedDocument(
-  format: Format<unknown>,
+  target: Target,
   update: Update,
-): Promise<{ readonly kind: "value"; readonly value: unknown; readonly doubts: Doubts } | Invalid> {
-  const exact = new Merge(update, new Set());
-  const first = await check(format, exact);
+): Promise<{ readonly kind: "value"; readonly value: unknown } | Invalid> {
+  let found: SchemaStrings | undefined;
+  const context = { ...update, ...target, strings: () => (found ??= schemaStrings(update.root)) };
+  const literal = new Merge(context, {});
+  const omittedKeys = await derivedKeys(context, literal.echoedKeys);
+  const exact = omittedKeys.size === 0 ? literal : new Merge(context, { omittedKeys });
+  const first = await check(target, exact);
   const keys = exact.rewritableKeys;
-  const rewrite = async (): Promise<Checked> => check(format, new Merge(update, keys));
+  const rewrite = async (): Promise<Checked> => check(target, new Merge(context, { omittedKeys, rewrittenKeys: keys }));
   const whole = first.cost === 0 ? first : await rewrite().catch(() => first);
   let best = first;
   if (whole.cost < first.cost) {
@@ -52,12 +61,43 @@ export async function mergedDocument(
   if (best.result.kind === "invalid") return best.result;
   const failed = best.unmet.find(({ kind }) => kind === "required" || (kind === "added" && whole.cost === Infinity));
   if (failed !== undefined) throw new UnknownFormError("would not have this value after the schema", failed.path);
-  if (best !== first && best.result.kind === "value")
-    await assertNoDefaultRestored(format, first.unmet, best.document, best.result.value);
-  const isGuess = checkGuesses(update, exact.pairings);
   const output = best.result.kind === "value" ? best.result.value : undefined;
+  if (best !== first) await assertNoDefaultRestored(target, first.unmet, best.merge.document, output);
+  if (exact.hasPlacedObjects) assertNoStrippedKeyCopied(update, output);
   const converted = firstConverted(exact.writtenPaths, update.next, output);
-  return { kind: "value", value: best.document, doubts: { isGuess, converted } };
+  if (converted !== undefined)
+    throw new UnknownFormError("is converted by the schema, so readers would get another value", converted);
+  const resolved = best.merge.writtenPaths.find((path) => {
+    const value = valueAt(update.next, path);
+    return typeof value === "string" && context.strings().converted.has(value);
+  });
+  if (resolved !== undefined)
+    throw new UnknownFormError("is a string that the schema has made of another stored value", resolved);
+  return { kind: "value", value: best.merge.document };
+}
+
+/** No schema returns this string, unless it has read it. */
+const marker = "quorate-marker";
+
+/**
+ * The copy of an object has the strings that the schema has added to the original. Those that it derives from other
+ * keys must not be stored, because they may contain a secret. Unlike a default, such a key ignores its stored value.
+ */
+async function derivedKeys(context: Context, echoedKeys: ReadonlySet<string>): Promise<Set<string>> {
+  const hasMarker = (value: unknown): boolean =>
+    isRecord(value) || Array.isArray(value) ? Object.values(value).some(hasMarker) : value === marker;
+  const derived = new Set<string>();
+  for (const markedKey of [...echoedKeys].slice(0, maxKeysToRestore)) {
+    const marked = await context.read(new Merge(context, { markedKey }).document);
+    if (marked.kind !== "value" || hasMarker(marked.value)) continue;
+    const { echoedPaths, document } = new Merge(context, { omittedKeys: new Set([markedKey]) });
+    const omitted = await context.read(document);
+    // A key that the schema converts hides the marker too.
+    const isUnread = (output: unknown): boolean =>
+      echoedPaths.every((path) => isSame(valueAt(output, path), valueAt(marked.value, path), "visible"));
+    if (omitted.kind === "value" && isUnread(omitted.value)) derived.add(markedKey);
+  }
+  return derived;
 }
 
 /**
@@ -67,7 +107,7 @@ export async function mergedDocument(
  * @param ignored the changes that had no effect while the old keys were stored
  */
 async function assertNoDefaultRestored(
-  format: Format<unknown>,
+  { read }: Target,
   ignored: readonly Expectation[],
   document: unknown,
   output: unknown,
@@ -78,33 +118,32 @@ async function assertNoDefaultRestored(
   const probe = treeOf(document, (leaf) => leaf);
   for (const { path } of missed)
     Reflect.deleteProperty(Object(valueAt(probe, path.slice(0, -1))) as object, path.at(-1) ?? "");
-  const result = await format.validate(probe);
+  const result = await read(probe);
   const restored = missed.find(({ path }) => result.kind === "value" && isOutput(valueAt(result.value, path), path));
   if (restored !== undefined) throw new UnknownFormError("would have its default after the schema", restored.path);
 }
 
 interface Checked {
-  readonly document: unknown;
+  readonly merge: Merge;
   readonly result: DecodeResult<unknown>;
   readonly unmet: readonly Expectation[];
   /** The number of unmet expectations; Infinity if the document is invalid. */
   readonly cost: number;
 }
 
-async function check(format: Format<unknown>, { document, expectations }: Merge): Promise<Checked> {
-  // A schema may mutate its input.
-  const validate = () => format.validate(treeOf(document, (leaf) => leaf));
-  const result = await validate();
-  if (result.kind !== "value") return { document, result, unmet: [], cost: Infinity };
+async function check({ read }: Target, merge: Merge): Promise<Checked> {
+  const { document, expectations } = merge;
+  const result = await read(document);
+  if (result.kind !== "value") return { merge, result, unmet: [], cost: Infinity };
   const failing = expectations.filter(({ isMet }) => !isMet(result.value));
   // A default that the schema generates differs each time, and must not be stored for that.
-  const again = failing.length > 0 ? await validate() : result;
+  const again = failing.length > 0 ? await read(document) : result;
   const isGenerated = ({ kind, path }: Expectation): boolean =>
     kind === "preferred" &&
     again.kind === "value" &&
     !isSame(valueAt(result.value, path), valueAt(again.value, path), "visible");
   const unmet = failing.filter((expectation) => !isGenerated(expectation));
-  return { document, result, unmet, cost: unmet.length };
+  return { merge, result, unmet, cost: unmet.length };
 }
 
 /** What the schema should return for a merged document, if that document means what the draft says. */
@@ -124,33 +163,52 @@ interface Expectation {
 /** The longest list in which an expected value is searched, because each search reads the whole list. */
 const maxSearchedItems = 1_000;
 
+type Context = Update & Target & { readonly strings: () => SchemaStrings };
+
+/** How one merge differs from the draft's literal changes. */
+interface Variant {
+  /** Those of the `rewritableKeys` to store as the draft has them, or to remove if the schema strips them. */
+  readonly rewrittenKeys?: ReadonlySet<string>;
+  /** Those of the `echoedKeys` to leave out. */
+  readonly omittedKeys?: ReadonlySet<string>;
+  /** The one of the `echoedKeys` that gets the marker. */
+  readonly markedKey?: string;
+}
+
 class Merge {
   readonly document: unknown;
   readonly expectations: Expectation[] = [];
-  readonly pairings = new Map<unknown, Pairing>();
   /** The untouched keys of changed objects that the schema strips or adds, or converts in a moved object. */
   readonly rewritableKeys = new Set<string>();
   /** The scalars that are stored as the draft has them. */
   readonly writtenPaths: Path[] = [];
-  readonly #update: Update;
-  readonly #rewrittenKeys: ReadonlySet<string>;
+  /** The keys at which a new object has a string that the schema has added to an old one. */
+  readonly echoedKeys = new Set<string>();
+  /** The places at which the `omittedKeys` were left out. */
+  readonly echoedPaths: Path[] = [];
+  /** Whether an object is new, moved or repeated. */
+  hasPlacedObjects = false;
+  readonly #context: Context;
+  readonly #variant: Variant;
+  #usedParts: ReadonlySet<DraftPart | undefined> | undefined;
 
-  /** @param rewrittenKeys those of the `rewritableKeys` to store as the draft has them */
-  constructor(update: Update, rewrittenKeys: ReadonlySet<string>) {
-    this.#update = update;
-    this.#rewrittenKeys = rewrittenKeys;
-    this.document = this.#part(update.root, update.next, [], false);
+  constructor(context: Context, variant: Variant) {
+    this.#context = context;
+    this.#variant = variant;
+    this.document = this.#part(context.root, context.next, [], false);
   }
 
   /** @param here the source of the value that `next` replaces */
   #part(here: DraftPart, next: unknown, path: Path, isInMoved: boolean): unknown {
     const isContainer = Array.isArray(next) || (isRecord(next) && typeof next["toJSON"] !== "function");
     // Equal instances may be one object, such as a constant of the schema.
-    const source = (isContainer || !isSame(next, here.output) ? this.#update.byDraft.get(next) : undefined) ?? here;
+    const own = isContainer || !isSame(next, here.output) ? this.#context.byDraft.get(next) : undefined;
+    const source = own ?? here;
+    if (isContainer && own !== here) this.hasPlacedObjects = true;
     const { stored, output } = source;
     // In another place, the schema may convert a stored value differently, or have other defaults.
     const isMoved = isInMoved || source !== here;
-    const isUntouched = isSame(next, output);
+    const isUntouched = isUntouchedIn(source, next);
     if (stored !== undefined && isUntouched && (!isMoved || isSame(stored, output))) return stored;
     if (!(Array.isArray(next) ? Array.isArray(stored) : isContainer && isRecord(stored))) {
       if (!isUntouched) this.#expectChanged(source, next, path);
@@ -159,56 +217,99 @@ class Merge {
     }
     if (Array.isArray(next)) return this.#list(source, next, path, isMoved);
     if (isContainer) return this.#map(source, next as Members, path, isMoved);
+    if (isUntouched && isReference(next) && mayRedact(next)) throw new UnknownFormError(unstoredInstance, path);
     const written = this.#leaf(source, next, path);
     if (typeof next !== "object") this.writtenPaths.push(path);
     // The instances differ at most in private state. Writing them could replace a password with its redacted form.
-    if (!isSame(next, here.output) && isSame(next, here.output, "visible") && !isSame(written, here.stored))
+    if (!isSame(next, here.output) && isSame(next, here.output, "visible") && !isStoredAs(written, here.stored))
       throw new UnknownFormError(ambiguousInstance, path);
     return written;
   }
 
-  #map({ stored, output, parts }: DraftPart, next: Members, path: Path, isMoved: boolean): unknown {
+  #map(source: DraftPart, next: Members, path: Path, isMoved: boolean): unknown {
+    const { stored, output } = source;
+    const isNew = !this.#context.byDraft.has(next);
+    const stripped = new Set(source.strippedKeys);
+    // There is only one whole value, so its stripped keys cannot reach another object.
+    const inherits = isNew && path.length === 0 && !source.strippedKeys.some((key) => Object.hasOwn(next, key));
+    if (isNew && !inherits && lacksStrippedKey(source, next)) {
+      if (!this.#isUsed(source)) throw new UnknownFormError(replacedObject, path);
+      return this.#map(noPart, next, path, isMoved);
+    }
     const keys = [...new Set([stored, next, output].flatMap((map) => (isRecord(map) ? Object.keys(map) : [])))];
     const isMerged = isRecord(stored) && isRecord(output);
-    const entries = keys.map((key): [string, unknown] => {
-      const [here = noPart, item, at] = [parts.get(key), member(next, key), [...path, key]];
-      const isUntouched = isSame(item, here.output);
-      const storedItem = member(stored, key);
+    const valueOf = (key: string): unknown => {
+      const [here, item, storedItem, at] = [
+        partAt(source, key),
+        member(next, key),
+        member(stored, key),
+        [...path, key],
+      ];
+      if (stripped.has(key) && (inherits || isSame(item, storedItem)))
+        return this.#rewrites(key) ? undefined : storedItem;
+      const isUntouched = isUntouchedIn(here, item);
       if (!isUntouched && item === undefined) this.#expectChanged(here, item, at);
-      if (item === undefined) return [key, isMerged && isUntouched && !this.#rewrites(key) ? storedItem : undefined];
+      if (item === undefined)
+        return isMerged && isUntouched && !stripped.has(key) && !this.#rewrites(key) ? storedItem : undefined;
+      if (source.assignedKeys?.has(key) === true) return this.#part(here, item, at, isMoved);
       if (!isMerged || !isUntouched || (isReference(item) && storedItem !== undefined))
-        return [key, this.#part(here, item, at, isMoved)];
-      if (isSame(item, storedItem)) return [key, storedItem];
+        return isNew && this.#isEchoed(here, item)
+          ? this.#echo(key, here, item, at)
+          : this.#part(here, item, at, isMoved);
+      if (isSame(item, storedItem)) return storedItem;
       // A default or a derived key has no stored item, and is not written. But a new object states all its values.
-      if (!isMoved && storedItem !== undefined) return [key, storedItem];
-      if (isMoved || !this.#update.byDraft.has(next)) this.#expectKept(here, at, "preferred");
-      return [key, this.#rewrites(key) ? this.#part(noPart, item, at, false) : storedItem];
-    });
-    return Object.fromEntries(entries.filter(([, value]) => value !== undefined));
+      if (!isMoved && storedItem !== undefined) return storedItem;
+      if (isMoved || isNew) this.#expectKept(here, at, "preferred");
+      return this.#rewrites(key) ? this.#part(noPart, item, at, false) : storedItem;
+    };
+    return Object.fromEntries(
+      keys.map((key) => [key, valueOf(key)] as const).filter(([, value]) => value !== undefined),
+    );
   }
 
-  #list({ stored, output, parts }: DraftPart, next: readonly unknown[], path: Path, isMoved: boolean): unknown {
-    const items = Array.isArray(output) ? [...parts.values()] : [];
-    const shown = new Set(items.map(({ index }) => index));
-    if (Array.isArray(output) && Array.isArray(stored) && stored.some((item, i) => isRecord(item) && !shown.has(i)))
-      throw new UnknownFormError("has stored objects that cannot be found in the schema's output", path);
-    const continued = continuedItems(items, next, this.#update.byDraft, path);
-    this.pairings.set(next, continued);
+  /** Whether the draft still has this object, in any place. */
+  #isUsed(part: DraftPart): boolean {
+    const { next, byDraft } = this.#context;
+    this.#usedParts ??= new Set(Array.from(partsOf(next).keys(), (object) => byDraft.get(object)));
+    return this.#usedParts.has(part);
+  }
+
+  #isEchoed({ stored }: DraftPart, item: unknown): boolean {
+    return stored === undefined && typeof item === "string" && this.#context.strings().added.has(item);
+  }
+
+  #echo(key: string, here: DraftPart, item: unknown, path: Path): unknown {
+    const { markedKey, omittedKeys } = this.#variant;
+    this.echoedKeys.add(key);
+    if (omittedKeys?.has(key) !== true) return key === markedKey ? marker : this.#part(here, item, path, false);
+    this.echoedPaths.push(path);
+    return undefined;
+  }
+
+  #list({ stored, output, items }: DraftPart, next: readonly unknown[], path: Path, isMoved: boolean): unknown {
+    const found = items.filter(({ index }) => index !== undefined);
+    if (Array.isArray(output) && Array.isArray(stored) && found.length < stored.length)
+      throw new UnknownFormError("has stored items that cannot be found in the schema's output", path);
+    const continued = continuedItems(items, next, this.#context.byDraft);
+    const isInPlace = continued.every((old, position) => old === items[position]);
+    if (!isInPlace) this.hasPlacedObjects = true;
     const merged = continued.map((old, position) => {
       const [here, item] = [old ?? noPart, next[position]];
       // If the assumption is wrong, a change reaches another stored item, which then reads back differently.
-      if (here.isAssumed === true && isSame(item, here.output) && !isSame(item, here.stored))
+      if (here.isAssumed === true && isSame(item, here.shown) && !isSame(item, here.stored))
         this.#expectKept(here, [...path, position], "required");
       return this.#part(here, item, [...path, position], isMoved) ?? null;
     });
-    return inStoredOrder(merged, continued, items);
+    return items.every(({ index }, position) => index === position) ? merged : inStoredOrder(merged, continued, items);
   }
 
   /** A scalar or an instance, as readers will decode it. */
   #leaf({ stored, output }: DraftPart, next: unknown, path: Path): unknown {
+    const { normalize } = this.#context;
+    if (normalize === undefined) return next;
     let written: unknown;
     try {
-      written = Object.is(next, -0) ? 0 : this.#update.syntax.normalize(next);
+      written = Object.is(next, -0) ? 0 : normalize(next);
     } catch {
       throw new (types.isMap(next) || types.isSet(next) ? UnknownFormError : EditError)(
         `${Number.isNaN(next) ? "NaN " : ""}cannot be written in this format`,
@@ -222,7 +323,7 @@ class Merge {
 
   #rewrites(key: string): boolean {
     this.rewritableKeys.add(key);
-    return this.#rewrittenKeys.has(key);
+    return this.#variant.rewrittenKeys?.has(key) === true;
   }
 
   #expectChanged({ stored, output: before }: DraftPart, after: unknown, path: Path): void {
@@ -242,6 +343,20 @@ class Merge {
     };
     this.expectations.push({ path, isMet: (output) => isIn(output, 0), kind });
   }
+}
+
+export function isUntouchedIn({ shown, assignedKeys }: DraftPart, next: unknown): boolean {
+  return assignedKeys === undefined && isSame(next, shown);
+}
+
+/** Whether the instance's `toJSON()` may hide its content, as that of a password's wrapper does. */
+function mayRedact(value: object): boolean {
+  return isShared(value) && "toJSON" in value && !(value instanceof URL) && !types.isDate(value);
+}
+
+function isStoredAs(written: unknown, stored: unknown): boolean {
+  const { toJSON } = Object(written) as { readonly toJSON?: unknown };
+  return isSame(written, stored) || (typeof toJSON === "function" && isSame(toJSON.call(written), stored));
 }
 
 /** Undoes the schema's sorting of the old items, unless the callback has reordered them. */

@@ -4,57 +4,151 @@
  *
  * @module
  */
-import { types } from "node:util";
-import { groupBy, isRecord, isReference } from "../../values.ts";
-import { isSame, member } from "../same.ts";
-import type { Syntax } from "../syntax.ts";
+import { define, groupBy, isRecord, isReference, treeOf } from "../../values.ts";
+import { type Members, member } from "../same.ts";
 
 /** A part of a schema's output. */
 export interface DraftPart {
   /** Undefined if the schema has added the part. */
   readonly stored: unknown;
   readonly output: unknown;
-  /** The sources of an object's keys, or of a list's items. */
-  readonly parts: ReadonlyMap<string | number, DraftPart>;
+  /** What the callback has received: `output` with the stripped keys, at any depth. */
+  readonly shown: unknown;
+  /** The keys that are stored, and absent from `output`. */
+  readonly strippedKeys: readonly string[];
+  /** A list's items. */
+  readonly items: readonly DraftPart[];
+  /** An object's members that are not scalars. `partAt()` also finds the others. */
+  readonly members: ReadonlyMap<string, DraftPart> | undefined;
+  /** The keys without a stored value that the callback has assigned. Empty if it has assigned one only further down. */
+  readonly assignedKeys: ReadonlySet<string> | undefined;
   /** For a list item: its index in the stored list. */
-  readonly index?: number | undefined;
+  readonly index: number | undefined;
   /** For a list item: true if only its position links it to the stored item, although the schema may sort the list. */
-  readonly isAssumed?: boolean | undefined;
+  readonly isAssumed: boolean;
 }
 
 /** The draft of an `update()`, before and after its callback. */
 export interface Update {
-  readonly syntax: Syntax;
   readonly root: DraftPart;
   /** The source of each object that the callback received. */
   readonly byDraft: ReadonlyMap<unknown, DraftPart>;
   readonly next: unknown;
 }
 
-export const noPart: DraftPart = { stored: undefined, output: undefined, parts: new Map() };
+type Origin = Pick<DraftPart, "stored" | "output"> & Partial<Pick<DraftPart, "index" | "isAssumed">>;
+type OpenPart = { -readonly [Key in keyof DraftPart]: DraftPart[Key] } & {
+  assignedKeys: Set<string> | undefined;
+  readonly parent: OpenPart | undefined;
+};
+
+const none: readonly never[] = [];
+
+function newPart({ stored, output, index, isAssumed = false }: Origin, parent?: OpenPart): OpenPart {
+  return {
+    stored,
+    output,
+    shown: output,
+    strippedKeys: none,
+    items: none,
+    members: undefined,
+    assignedKeys: undefined,
+    index,
+    isAssumed,
+    parent,
+  };
+}
+
+export const noPart: DraftPart = newPart({ stored: undefined, output: undefined });
+
+/** The source of a key of the schema's output. */
+export function partAt({ stored, output, members }: DraftPart, key: string): DraftPart {
+  if (!isRecord(output) || !Object.hasOwn(output, key)) return noPart;
+  return members?.get(key) ?? newPart({ stored: member(stored, key), output: output[key] });
+}
 
 /**
+ * Links a draft to the stored value. Adds the stripped keys to the draft, so that they travel with spreads and clones.
+ *
  * @param draft a copy of `output` that has not been changed yet
- * @param byDraft receives the source of each object in the draft
  */
-export function partOf(origin: Omit<DraftPart, "parts">, draft: unknown, byDraft: Map<unknown, DraftPart>): DraftPart {
-  const { stored, output, index, isAssumed } = origin;
-  const source = { stored, output, index, isAssumed, parts: noPart.parts };
-  if (!isReference(draft) || byDraft.has(draft)) return source;
-  byDraft.set(draft, source);
-  const parts = new Map<string | number, DraftPart>();
-  const origins = Array.isArray(output)
-    ? itemOrigins(Array.isArray(stored) ? stored : [], output).entries()
-    : Object.entries(isRecord(output) ? output : {}).map(
-        ([key, part]) => [key, { stored: member(stored, key), output: part }] as const,
-      );
-  for (const [key, part] of origins) parts.set(key, partOf(part, Reflect.get(draft, key), byDraft));
-  if (parts.size > 0) source.parts = parts;
-  return source;
+export function linkDraft(stored: unknown, output: unknown, draft: unknown): Omit<Update, "next"> {
+  const byDraft = new Map<unknown, DraftPart>();
+
+  const link = (origin: Origin, copy: unknown, parent?: OpenPart): DraftPart => {
+    const part = newPart(origin, parent);
+    if (!isReference(copy) || byDraft.has(copy)) return part;
+    byDraft.set(copy, part);
+    if (Array.isArray(part.output)) linkItems(part, part.output, copy as unknown[]);
+    else if (isRecord(part.output)) linkMembers(part, part.output, copy as Members);
+    return part;
+  };
+
+  const linkItems = (part: OpenPart, list: readonly unknown[], copy: readonly unknown[]): void => {
+    const origins = itemOrigins(Array.isArray(part.stored) ? part.stored : [], list);
+    part.items = origins.map((origin, index) => link(origin, copy[index], part));
+    if (part.items.some((item) => !Object.is(item.shown, item.output)))
+      part.shown = part.items.map((item) => item.shown);
+  };
+
+  const linkMembers = (part: OpenPart, object: Members, copy: Members): void => {
+    const storedObject = isRecord(part.stored) ? part.stored : {};
+    let members: Map<string, DraftPart> | undefined;
+    const show = (key: string, value: unknown): void => {
+      if (part.shown === object) part.shown = { ...object };
+      define(part.shown as object, key, value);
+    };
+    for (const key of Object.keys(object)) {
+      const isStored = Object.hasOwn(storedObject, key);
+      if (isReference(object[key])) {
+        const inner = link({ stored: isStored ? storedObject[key] : undefined, output: object[key] }, copy[key], part);
+        (members ??= new Map()).set(key, inner);
+        if (inner.shown !== inner.output) show(key, inner.shown);
+      }
+      if (!isStored) observeAssignment(part, copy, key);
+    }
+    part.members = members;
+    if (storedObject === object) return;
+    part.strippedKeys = Object.keys(storedObject).filter((key) => !Object.hasOwn(object, key));
+    for (const key of part.strippedKeys) {
+      show(key, storedObject[key]);
+      define(copy, key, treeOf(storedObject[key]));
+    }
+  };
+
+  return { root: link({ stored, output }, draft), byDraft };
+}
+
+/** No comparison can see the assignment of the value that a default has already supplied, but a setter can. */
+function observeAssignment(part: OpenPart, draft: Members, key: string): void {
+  let value = draft[key];
+  Reflect.defineProperty(draft, key, {
+    get: () => value,
+    set(this: object, assigned: unknown) {
+      // A clone may have copied the accessor.
+      if (this === draft) value = assigned;
+      else define(this, key, assigned);
+      (part.assignedKeys ??= new Set()).add(key);
+      for (let outer = part.parent; outer !== undefined; outer = outer.parent) outer.assignedKeys ??= new Set();
+    },
+  });
+}
+
+/** Whether each item is certainly at its stored position: it is unchanged, or a unique scalar of it is. */
+function hasStoredOrder(stored: readonly unknown[], output: readonly unknown[]): boolean {
+  if (stored.length !== output.length) return false;
+  if (output.every((item, index) => item === stored[index])) return true;
+  return Object.keys(isRecord(output[0]) ? output[0] : {}).some(
+    (key) =>
+      output.every((item, index) => member(item, key) === member(stored[index], key)) &&
+      new Set(output.map((item) => member(item, key))).size === output.length,
+  );
 }
 
 /** A schema may sort or filter a list, so its items are found by the scalars that it has not converted. */
-function itemOrigins(stored: readonly unknown[], output: readonly unknown[]): Omit<DraftPart, "parts">[] {
+function itemOrigins(stored: readonly unknown[], output: readonly unknown[]): Origin[] {
+  if (hasStoredOrder(stored, output))
+    return output.map((item, index) => ({ stored: stored[index], output: item, index }));
   const keysOf = (item: unknown): (string | undefined)[] => (isRecord(item) ? Object.keys(item) : [undefined]);
   const scalarsAt = new Map(
     keysOf(stored[0]).map((key) => [key, new Set(stored.map((item) => normalizedScalar(item, key)))]),
@@ -83,18 +177,4 @@ function itemOrigins(stored: readonly unknown[], output: readonly unknown[]): Om
 export function normalizedScalar(item: unknown, key?: string): string {
   const value = key === undefined ? item : member(item, key);
   return isReference(value) && !(value instanceof URL) ? "" : String(value).trim().toLowerCase().replace(/\/$/, "");
-}
-
-/**
- * Whether `next`, in the place of this part, leaves stored data open: a key that the schema strips, or the text of an
- * instance whose `toJSON()` is not its stored form.
- */
-export function hidesData({ stored, output, parts }: DraftPart, next: unknown): boolean {
-  if (stored === undefined || !isReference(output) || !isReference(next)) return false;
-  if (isSame(stored, output) || output instanceof URL || types.isDate(output)) return false;
-  const { toJSON } = output as { readonly toJSON?: unknown };
-  if (typeof toJSON === "function") return !isSame(toJSON.call(output), stored);
-  const isOpen = (key: string): boolean => !parts.has(key) && member(next, key) === undefined;
-  if (isRecord(stored) && isRecord(output) && Object.keys(stored).some(isOpen)) return true;
-  return [...parts].some(([key, part]) => hidesData(part, Reflect.get(next, key)));
 }

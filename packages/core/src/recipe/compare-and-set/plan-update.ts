@@ -1,0 +1,279 @@
+/**
+ * Computes the result of an `update()` or `edit()` on one znode, for configurations and shared values.
+ *
+ * @module
+ */
+import { types } from "node:util";
+import { getHeapStatistics } from "node:v8";
+import type { Stat } from "@quorate/protocol";
+import type { Znode } from "../../operations/znode-types.ts";
+import { isPlainObject } from "../../runtime/realm.ts";
+import { isSameBytes } from "../../value/bytes.ts";
+import { hasEqualState, recordOrigins } from "../../value/class-instances.ts";
+import { DecodedSize } from "../../value/decoded-size.ts";
+import { partsOf } from "../../value/draft.ts";
+import { edited, yieldIfLarge } from "../../value/editing/edited.ts";
+import { EditError, UnknownFormError } from "../../value/editing/errors.ts";
+import { isUntouchedIn, mergedDocument } from "../../value/editing/inference/merge.ts";
+import { linkDraft } from "../../value/editing/inference/sources.ts";
+import { isSame } from "../../value/editing/same.ts";
+import type { Syntax } from "../../value/editing/syntax.ts";
+import { type DecodeResult, type EncodedValue, exceededLimit } from "../../value/format.ts";
+import { decompress } from "../../value/gzip.ts";
+import type { Invalid } from "../../value/issues.ts";
+import { copyOf, instancesIn, isReference, isShared, treeOf } from "../../value/values.ts";
+import type { TypedValue } from "./typed-value.ts";
+
+/** A value that was written, or that was stored already. */
+export interface Changed<Value> {
+  readonly value: Value;
+  readonly stat: Pick<Stat, "version" | "mzxid" | "mtime">;
+}
+
+export type Plan<Value> =
+  | { readonly kind: "write"; readonly written: EncodedValue<Value> }
+  | ({ readonly kind: "keep" } & Changed<Value>);
+
+/** The points in which the recipes differ. */
+export interface UpdateRules {
+  /** See `TypedValue.applyUpdate()`. Default true. */
+  readonly keepsKind?: boolean;
+  /** Whether a document that is exactly as the codec writes it is encoded again. That is faster than an edit. */
+  readonly prefersEncoding?: boolean;
+}
+
+/**
+ * Computes the result of an `edit()`: an `update()` without the schema, which then validates the result.
+ *
+ * @param untyped the same znode without the schema
+ * @throws as `planUpdate()`
+ */
+export async function planEdit<Value>(
+  typed: TypedValue<Value>,
+  untyped: TypedValue<unknown>,
+  syntax: Syntax | undefined,
+  node: Znode | undefined,
+  change: (draft: never) => unknown,
+  rules: UpdateRules = {},
+): Promise<Plan<Value>> {
+  const plan = await planUpdate(untyped, syntax, node, change, { ...rules, op: "edit" });
+  const written = await validated(typed, plan.kind === "write" ? plan.written.data : node?.data, "edit");
+  return plan.kind === "write" ? { kind: "write", written } : { kind: "keep", stat: plan.stat, value: written.value };
+}
+
+/**
+ * Computes the result of an `update()`, which applies only the callback's changes to the stored value. With a syntax,
+ * it also preserves the rest of the text.
+ *
+ * @returns the plan, and the value before the change
+ * @throws the recipe's error for an invalid value, NoNodeError; errors of `change`
+ */
+export async function planUpdate<Value>(
+  typed: TypedValue<Value>,
+  syntax: Syntax | undefined,
+  node: Znode | undefined,
+  change: (draft: never) => unknown,
+  { op = "update", keepsKind = true, prefersEncoding = false }: UpdateRules & { readonly op?: string } = {},
+): Promise<Plan<Value> & { readonly before: Value }> {
+  const { format } = typed;
+  const { value, isStored } = await typed.valueIn(node, op);
+  const kept = isStored && node !== undefined ? ({ kind: "keep", value, stat: node.stat } as const) : undefined;
+  const data = (kept === undefined ? typed.fallbackData : node?.data) ?? new Uint8Array();
+  const decode = async (limit?: DecodedSize): Promise<DecodeResult<unknown>> => {
+    await yieldIfLarge(syntax && data);
+    const result = await format.decode(data, limit);
+    await yieldIfLarge(syntax && data);
+    return result;
+  };
+  let stored: DecodeResult<unknown> = { kind: "value", value };
+  let editsText = syntax !== undefined;
+  if (!editsText || prefersEncoding) {
+    if (format.hasSchema) stored = await decode();
+    editsText &&= !(await isAsEncoded(typed, data, stored));
+  }
+  // Editing keeps several copies of the value in memory, and the position of each part.
+  if (editsText) stored = await decode(new DecodedSize(Math.floor(getHeapStatistics().heap_size_limit / 32)));
+
+  // Instances cannot be copied, so the draft gets its own from a second decoding.
+  const hasInstances = instancesIn(value).length > 0;
+  let source = value;
+  if (hasInstances) {
+    const twin = (await typed.valueIn(node, op)).value;
+    if (stored.kind === "value") for (const each of [value, twin]) recordOrigins(each, stored.value);
+    source = withInstancesOf(value, twin) as Value;
+  }
+  const changed = async (draft: Value): Promise<unknown> => {
+    const next = await typed.applyUpdate(node, draft, change as (draft: Value) => unknown, { keepsKind, op });
+    // Check the limits first, because comparing and editing are recursive.
+    const exceeded = exceededLimit(next);
+    if (exceeded !== undefined) throw typed.invalidError("the value is invalid", exceeded, op);
+    return next;
+  };
+  const base = { typed, node, op, data, value, source, hasInstances, kept, changed };
+  const plan = await (editsText || format.hasSchema
+    ? planMerge(base, stored, syntax, editsText)
+    : planReplacement(base, syntax !== undefined));
+  return { ...plan, before: value };
+}
+
+/** The value that a plan starts from. */
+interface Base<Value> {
+  readonly typed: TypedValue<Value>;
+  readonly node: Znode | undefined;
+  readonly op: string;
+  /** The stored data, or else the encoded fallback value. */
+  readonly data: Uint8Array;
+  readonly value: Value;
+  /** The same value with its own instances, from which the draft is copied. */
+  readonly source: Value;
+  readonly hasInstances: boolean;
+  /** The plan if nothing changes; undefined for the fallback value, which is not stored yet. */
+  readonly kept: Plan<Value> | undefined;
+  /** Runs the callback. */
+  readonly changed: (draft: Value) => Promise<unknown>;
+}
+
+async function isAsEncoded<Value>(
+  { format }: TypedValue<Value>,
+  data: Uint8Array,
+  stored: DecodeResult<unknown>,
+): Promise<boolean> {
+  try {
+    return (
+      stored.kind === "value" && isSameBytes(Buffer.from(await format.codec.encode(stored.value)), decompress(data))
+    );
+  } catch {
+    // A document can have a number that the codec cannot write, such as 1e400.
+    return false;
+  }
+}
+
+/**
+ * Encodes the callback's whole result. Without a schema, the draft is the stored value.
+ *
+ * @param isStable whether the codec is known to encode an unchanged value to the stored bytes
+ */
+async function planReplacement<Value>(base: Base<Value>, isStable: boolean): Promise<Plan<Value>> {
+  const { typed, node, op, data, value, source, hasInstances, kept, changed } = base;
+  const next = await changed(isStable ? treeOf(source) : copyOf(source));
+  // Copies are equal even if the originals are from different realms.
+  if (kept !== undefined && !isStable && hasEqualState(copyOf(next), copyOf(value), "draft")) {
+    // A custom codec may encode private fields that no comparison can see.
+    if (!hasInstances || isSameBytes(await bytesOf(typed, next), await bytesOf(typed, value))) return kept;
+  }
+  const written = await typed.encode(next, op);
+  await typed.assertKeepsEntries(node, next, written, op, value);
+  const isUnchanged = kept !== undefined && isSameBytes(typed.format.packedLike(data, written.data), data);
+  return isUnchanged ? kept : { kind: "write", written };
+}
+
+/**
+ * Applies the callback's changes to the stored value.
+ *
+ * @param editsText whether to edit only their text, instead of encoding the merged value
+ */
+async function planMerge<Value>(
+  base: Base<Value>,
+  before: DecodeResult<unknown>,
+  syntax: Syntax | undefined,
+  editsText: boolean,
+): Promise<Plan<Value>> {
+  const { typed, op, data, value, source, hasInstances, kept, changed } = base;
+  const { format } = typed;
+  const stored = before.kind === "value" ? before.value : undefined;
+  const failure = (error: EditError): Error => {
+    const issues = [{ message: error.message, path: error.path }];
+    return typed.invalidError(summaryOf(error, op === "edit"), { kind: "invalid", reason: "unencodable", issues }, op);
+  };
+  if (syntax === undefined && !isPlainData(stored))
+    throw failure(new UnknownFormError("the codec decodes instances, into which no change can be merged"));
+  const draft = treeOf(source);
+  if (before.kind === "invalid") {
+    const result = await changed(draft);
+    if (kept !== undefined && isSame(result, value)) return kept;
+    throw typed.invalidError(uneditable, { ...before, reason: "unencodable" }, op);
+  }
+  const links = linkDraft(stored, format.hasSchema ? value : stored, draft);
+  const next = await changed(draft);
+  if (kept !== undefined && isUntouchedIn(links.root, next)) return kept;
+  const reject = async (error: unknown): Promise<never> => {
+    // If set() would fail too, its error names the cause.
+    if (!(error instanceof UnknownFormError) && format.codec.findIssue?.(next) !== undefined)
+      await typed.encode(next, op);
+    throw failure(error instanceof EditError ? error : new EditError("cannot be edited in place"));
+  };
+  const encodings = new Map<unknown, EncodedValue<Value>>();
+  const read = async (document: unknown): Promise<DecodeResult<Value>> => {
+    // A schema may mutate its input.
+    if (editsText) return format.validate(format.hasSchema ? treeOf(document, (leaf) => leaf) : document);
+    const result = await format.write(document);
+    encodings.clear();
+    if (result.kind === "value") encodings.set(document, result);
+    return result;
+  };
+  const normalize = syntax && ((leaf: unknown): unknown => syntax.normalize(leaf));
+  const after = await mergedDocument({ normalize, read }, { ...links, next }).catch(reject);
+  if (after.kind === "invalid") throw invalidChange(typed, after, hasInstances, op);
+  if (kept !== undefined && isSame(stored, after.value)) return kept;
+  if (kept === undefined || syntax === undefined || !editsText)
+    return { kind: "write", written: encodings.get(after.value) ?? (await typed.encode(after.value, op)) };
+  const text = await edited(format, syntax, data, stored, after.value).catch(reject);
+  // `edited()` has just decoded the text, and `planEdit()` validates it.
+  const written = op === "edit" ? { data: text, value: after.value as Value } : await validated(typed, text, op);
+  return { kind: "write", written };
+}
+
+function invalidChange<Value>(typed: TypedValue<Value>, invalid: Invalid, hasInstances: boolean, op: string): Error {
+  // A copy of an instance, as from structuredClone(), is not the instance's stored form.
+  const advice = hasInstances ? `; if the draft's instances are the cause, ${useEdit}` : "";
+  return typed.invalidError(`the value is invalid${advice}`, invalid, op);
+}
+
+/** Dates and bytes are plain data. The content of a Map, a Set or another instance is hidden from a merge. */
+function isPlainData(value: unknown): boolean {
+  const isOpaque = (part: object): boolean => isShared(part) || types.isMap(part) || types.isSet(part);
+  return ![...partsOf(value).keys()].some((part) => isReference(part) && isOpaque(part));
+}
+
+const uneditable = "cannot edit the document in place; replace it with set()";
+const useEdit = "change the stored form with edit()";
+
+/** The start of the message for an error from merging or editing. */
+function summaryOf(error: unknown, editsStoredForm: boolean): string {
+  if (!(error instanceof UnknownFormError)) return uneditable;
+  // The caller already uses edit(), so that advice would not help.
+  if (editsStoredForm) return "the value is invalid";
+  return `cannot tell what to store; ${useEdit}`;
+}
+
+async function validated<Value>(
+  typed: TypedValue<Value>,
+  bytes: Uint8Array | null | undefined,
+  op: string,
+): Promise<EncodedValue<Value>> {
+  const data = bytes ?? new Uint8Array();
+  const result = await typed.format.read(data);
+  if (result.kind === "missing") throw new TypeError("cannot edit an empty document");
+  if (result.kind === "invalid") throw typed.invalidError("the value is invalid", result, op);
+  return { data, value: result.value };
+}
+
+async function bytesOf<Value>(typed: TypedValue<Value>, value: unknown): Promise<Uint8Array | null> {
+  const written = await typed.format.write(value);
+  return written.kind === "value" ? written.data : null;
+}
+
+/**
+ * The value with the instances of its twin, a second decoding of the same data. Where the two differ, as they do in a
+ * default that the schema generates, the value's own part stays.
+ */
+function withInstancesOf(value: unknown, twin: unknown, around: readonly object[] = []): unknown {
+  if (typeof value !== "object" || value === null || around.includes(value)) return value;
+  if (hasEqualState(value, twin, "draft")) return twin;
+  if (isShared(value)) return value;
+  const part = (item: unknown, key: string | number): unknown =>
+    withInstancesOf(item, Reflect.get(Object(twin) as object, key), [...around, value]);
+  if (Array.isArray(value)) return value.map(part);
+  if (!isPlainObject(value)) return value;
+  return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, part(item, key)]));
+}
