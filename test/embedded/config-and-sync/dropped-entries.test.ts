@@ -47,7 +47,7 @@ describe.for<[string, (path: string) => Promise<Writer>]>([
   ["ConfigWatcher", (path) => ConfigWatcher.open(client, path, { schema })],
   ["ConfigWatcher with a custom codec", (path) => ConfigWatcher.open(client, path, { schema, codec })],
   ["SharedValue", async (path) => new SharedValue(client, path, { schema })],
-])("a %s whose schema returns a Map", ([name, open]) => {
+])("a %s whose schema returns a Map", ([, open]) => {
   async function writerOf(stored: Record<string, number>) {
     const path = `/value-${count++}`;
     await client.create(path, JSON.stringify({ size: 1, limits: stored, ids: ["a"] }));
@@ -70,9 +70,9 @@ describe.for<[string, (path: string) => Promise<Writer>]>([
 
   test("update() of another key erases no entries", async () => {
     const { writer, version } = await writerOf({ a: 1 });
-    await writer.update((draft) => void draft.size++).catch((error: unknown) => expect(error).toMatchObject(dropped));
-    // Only an edit in place leaves the Map alone.
-    expect(await version()).toBe(name === "ConfigWatcher" ? 1 : 0);
+    await writer.update((draft) => void draft.size++);
+    expect(await version()).toBe(1);
+    await writer.update((draft) => void expect(draft.limits).toEqual(new Map([["a", 1]])));
   });
 
   test("update() and set() accept an emptied Map and a derived Set", async () => {

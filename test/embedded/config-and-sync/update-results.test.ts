@@ -45,6 +45,9 @@ describe.each([
     ["an assigned object that equals the old one", (draft) => (draft.db = { host: "a" })],
     ["an asynchronous assignment", async (draft) => (draft.db.host = await Promise.resolve("b"))],
     ["Object.assign() on a part", (draft) => Object.assign(draft.db, { host: "b" })],
+    ["an assignment of the same number", (draft) => (draft.size = 4)],
+    ["an assignment of null", (draft) => (draft.size = null)],
+    ["??= on a present key", (draft) => (draft.db ??= { host: "b" })],
     ["push()", (draft) => draft.tenants.push({ id: 3 })],
     ["pop()", (draft) => draft.tenants.pop()],
     ["splice()", (draft) => draft.tenants.splice(0, 1)],
@@ -54,25 +57,24 @@ describe.each([
     expect([await updated(settings, change), await updated(undefined, change)]).toEqual(["rejected", "rejected"]);
   });
 
-  test("rejects the results of push() and shift() on a stored array", async () => {
+  test("rejects the results of push(), shift() and splice() on a stored array", async () => {
     expect(await updated([1], (draft: number[]) => draft.push(2))).toBe("rejected");
     expect(await updated([[1], [2]], (draft: number[][]) => draft.shift())).toBe("rejected");
+    expect(await updated([1, 2, 3], (draft: number[]) => draft.splice(0, 1))).toBe("rejected");
+    expect(await updated([1, 1, 2], (draft: number[]) => draft.splice(0, 1))).toBe("rejected");
   });
 
   test.each<Case>([
     ["the changed draft", (draft) => Object.assign(draft, { size: 8 })],
     ["a copy of the changed draft", (draft) => ({ ...Object.assign(draft, { size: 8 }) })],
     ["an object around the draft", (draft) => ({ old: draft })],
-    ["a part of an unchanged draft", (draft) => draft.db],
   ])("stores %s", async (_, change) => {
     expect(await updated(settings, change)).toEqual(change(structuredClone(settings)));
   });
 
   test.each<Case>([
-    ["a scalar after no change", () => 8],
-    ["an array after no change", (draft) => draft.tenants],
+    ["an array after no change", (draft) => [...draft.tenants]],
     ["null after no change", () => null],
-    ["null after a change", (draft) => (draft.size = null)],
   ])(`${recipe === "SharedValue" ? "stores" : "rejects"} %s`, async (_, change) => {
     const expected = recipe === "SharedValue" ? change(structuredClone(settings)) : "rejected";
     expect(await updated(settings, change)).toEqual(expected);

@@ -114,6 +114,11 @@ const sharedValue = rowsOf<SharedValue<Flag>, Versions>(
         b.update((draft) => void (draft.on = false)).then(({ before, after }) => [before.value, after.value]),
     },
     {
+      name: "SharedValue.edit() back to the old value",
+      write: turnOn,
+      call: (b) => b.edit((draft) => void (draft.on = false)).then(({ before, after }) => [before.value, after.value]),
+    },
+    {
       name: "SharedValue.compareAndSet() from A's value",
       write: turnOn,
       call: (b, s) => b.compareAndSet(s.latest, off).then(({ swapped }) => swapped),

@@ -13,8 +13,6 @@ export interface RandomUpdate {
   readonly change: (document: Loose) => void;
   /** Whether a new object may or may not continue an old item. */
   readonly isAmbiguous: boolean;
-  /** Whether a copy may count as a new item, in a document without stripped keys to warn of. */
-  readonly isStatedLimit: boolean;
   /** Whether `written` is the stored document after the change. */
   readonly isRight: (written: unknown) => boolean;
 }
@@ -115,7 +113,6 @@ export function randomUpdate(seed: number): RandomUpdate {
     stored,
     change,
     isAmbiguous: isRenamedCopy(kinds) || addsCopy(kinds) || has("replace") || (has("add") && has("remove", "transfer")),
-    isStatedLimit: !strips && addsCopy(kinds),
     isRight: (written) => isDeepStrictEqual(canonical(written), canonical(expected)),
   };
 }

@@ -15,20 +15,19 @@ test("edit() stores the result of the same change on the stored value", async ()
   }
 });
 
-test("update() stores that result, rejects, warns, or is within a stated limit", async () => {
+test("update() stores that result, or rejects", async () => {
   let rejected = 0;
   for (const seed of seeds) {
-    const { schema, stored, change, isRight, isAmbiguous, isStatedLimit } = randomUpdate(seed);
+    const { schema, stored, change, isRight, isAmbiguous } = randomUpdate(seed);
     const outcome = await planned("json", JSON.stringify(stored), change, schema).then(
       (plan) => {
         if (plan.kind === "keep") return isRight(stored) ? "right" : "wrong";
-        if (isRight(JSON.parse(Buffer.from(plan.written.data).toString()))) return "right";
-        return plan.isGuess === true ? "warns" : "wrong";
+        return isRight(JSON.parse(Buffer.from(plan.written.data).toString())) ? "right" : "wrong";
       },
       (error: unknown) => (error instanceof ConfigInvalidError ? "rejects" : String(error)),
     );
     if (outcome === "rejects") rejected++;
-    const allowed = ["right", ...(isAmbiguous ? ["rejects", "warns"] : []), ...(isStatedLimit ? ["wrong"] : [])];
+    const allowed = ["right", ...(isAmbiguous ? ["rejects"] : [])];
     expect(allowed, `seed ${seed}`).toContain(outcome);
   }
   expect(rejected).toBeLessThan(seeds.length / 4);

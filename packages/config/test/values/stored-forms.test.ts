@@ -68,7 +68,10 @@ describe("update() of a list whose schema strips a token", () => {
       { ...x, mode: y.mode },
       { ...y, mode: x.mode },
     ]);
-    await expect(swapping).rejects.toMatchObject(namesEdit);
+    expect(await swapping).toMatchObject([
+      { mode: "c", token: "b" },
+      { mode: "b", token: "c" },
+    ]);
   });
 
   test("pairs a copy by its id, although it has a unique string of the removed item", async () => {
@@ -118,10 +121,10 @@ describe("update() with converted values", () => {
     await expect(after(sorted, ["2s", "1s"], (draft) => void draft.shift())).rejects.toMatchObject(namesEdit);
   });
 
-  test("rejects a renamed copy of an item with a redacting instance", async () => {
+  test("keeps the stored text of a redacting instance in a renamed copy", async () => {
     const schema = z.array(z.object({ name: z.string(), password: secret }));
     const renaming = after(schema, [{ name: "a", password: "p" }], (draft) => [{ ...draft[0], name: "b" }]);
-    await expect(renaming).rejects.toMatchObject(namesEdit);
+    expect(await renaming).toEqual([{ name: "b", password: "p" }]);
   });
 
   test("writes neither a derived key, a generated default nor a secret", async () => {

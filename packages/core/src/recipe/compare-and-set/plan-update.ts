@@ -3,7 +3,7 @@
  *
  * @module
  */
-import { types } from "node:util";
+import { isDeepStrictEqual, types } from "node:util";
 import { getHeapStatistics } from "node:v8";
 import type { Stat } from "@quorate/protocol";
 import type { Znode } from "../../operations/znode-types.ts";
@@ -15,7 +15,7 @@ import { partsOf } from "../../value/draft.ts";
 import { edited, yieldIfLarge } from "../../value/editing/edited.ts";
 import { EditError, UnknownFormError } from "../../value/editing/errors.ts";
 import { isUntouchedIn, mergedDocument } from "../../value/editing/inference/merge.ts";
-import { linkDraft } from "../../value/editing/inference/sources.ts";
+import { type DraftPart, linkDraft } from "../../value/editing/inference/sources.ts";
 import { isSame } from "../../value/editing/same.ts";
 import type { Syntax } from "../../value/editing/syntax.ts";
 import { type DecodeResult, type EncodedValue, exceededLimit } from "../../value/format.ts";
@@ -178,7 +178,7 @@ async function planMerge<Value>(
   syntax: Syntax | undefined,
   editsText: boolean,
 ): Promise<Plan<Value>> {
-  const { typed, op, data, value, source, hasInstances, kept, changed } = base;
+  const { typed, node, op, data, value, source, hasInstances, kept, changed } = base;
   const { format } = typed;
   const stored = before.kind === "value" ? before.value : undefined;
   const failure = (error: EditError): Error => {
@@ -195,7 +195,7 @@ async function planMerge<Value>(
   }
   const links = linkDraft(stored, format.hasSchema ? value : stored, draft);
   const next = await changed(draft);
-  if (kept !== undefined && isUntouchedIn(links.root, next)) return kept;
+  if (kept !== undefined && isUntouched(links.root, next)) return kept;
   const reject = async (error: unknown): Promise<never> => {
     // If set() would fail too, its error names the cause.
     if (!(error instanceof UnknownFormError) && format.codec.findIssue?.(next) !== undefined)
@@ -215,12 +215,25 @@ async function planMerge<Value>(
   const after = await mergedDocument({ normalize, read }, { ...links, next }).catch(reject);
   if (after.kind === "invalid") throw invalidChange(typed, after, hasInstances, op);
   if (kept !== undefined && isSame(stored, after.value)) return kept;
-  if (kept === undefined || syntax === undefined || !editsText)
-    return { kind: "write", written: encodings.get(after.value) ?? (await typed.encode(after.value, op)) };
+  if (kept === undefined || syntax === undefined || !editsText) {
+    const encoded = encodings.get(after.value) ?? (await typed.encode(after.value, op));
+    // With a syntax, the merge has checked each written part.
+    if (syntax === undefined) await typed.assertKeepsEntries(node, after.value, encoded, op, value);
+    return { kind: "write", written: encoded };
+  }
   const text = await edited(format, syntax, data, stored, after.value).catch(reject);
   // `edited()` has just decoded the text, and `planEdit()` validates it.
   const written = op === "edit" ? { data: text, value: after.value as Value } : await validated(typed, text, op);
   return { kind: "write", written };
+}
+
+function isUntouched(root: DraftPart, next: unknown): boolean {
+  try {
+    return isUntouchedIn(root, next);
+  } catch {
+    // A circular output overflows the stack.
+    return isDeepStrictEqual(next, root.output);
+  }
 }
 
 function invalidChange<Value>(typed: TypedValue<Value>, invalid: Invalid, hasInstances: boolean, op: string): Error {

@@ -1,9 +1,7 @@
-import { expect, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import * as z from "zod";
-import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
-import { ConfigWatcher } from "../../src/index.ts";
 import { Secret } from "../support/secret.ts";
-import { type Change, planned, updated } from "../support/updated.ts";
+import { type Change, updated } from "../support/updated.ts";
 
 const db = z.object({ pool: z.number() });
 const schema = z.object({
@@ -22,40 +20,35 @@ const document = {
 };
 const text = JSON.stringify(document);
 const resized = (item: object): object => ({ ...item, pool: 9 });
-const copyPool: Change = (d) => void (d.pools[0] = { pool: d.pools[0].pool + 10 });
 
-test.each([true, false])("update() warns of a guess once, without values (stored: %s)", async (isStored) => {
-  const logger = { debug: vi.fn(), info: vi.fn(), warn: vi.fn(), error: vi.fn() };
-  const client = await (await zookeeperForTest()).open({ logger });
-  if (isStored) await client.create("/app", text);
-  await using config = await ConfigWatcher.open(client, "/app", { schema, default: document });
-  for (let i = 0; i < 2; i++) {
-    await config.update((draft) => void copyPool(draft));
-    expect(logger.warn.mock.calls.map(([message]): unknown => message)).toEqual([
-      "config /app: update() had to guess which object keeps the keys that the schema strips; use edit()",
-    ]);
-  }
+test.each<[string, Change]>([
+  ["a change in place", (d) => void d.pools[0].pool++],
+  ["a move", (d) => void (d.spare = d.pools.pop())],
+  ["a copy that replaces null", (d) => void (d.spare = resized(d.pools.pop()))],
+  ["reversed copies", (d) => void (d.named = d.named.map(resized).toReversed())],
+  ["a clone", (d) => ({ ...structuredClone(d), spare: { pool: 1 } })],
+  [
+    "a new object in the place of a moved one",
+    (d) => void ([d.spare, d.stages.prod.db] = [d.stages.prod.db, { pool: 7 }]),
+  ],
+])("update() keeps each stripped key with its object after %s", async (_, change) => {
+  const expected = structuredClone(document);
+  const result = change(expected) ?? expected;
+  expect(JSON.parse((await updated("json", text, change, schema)) ?? "")).toEqual(result);
 });
 
-test.each<[string, boolean, Change]>([
-  ["a copy without a name", true, copyPool],
-  ["a copy that replaces null", true, (d) => void (d.spare = resized(d.pools.pop()))],
-  ["a change in place", false, (d) => void d.pools[0].pool++],
-  ["a move", false, (d) => void (d.spare = d.pools.pop())],
-  ["copies with their names", false, (d) => void (d.named = d.named.map(resized).toReversed())],
-  ["an unchanged clone of a list", false, (d) => ({ ...structuredClone(d), spare: { pool: 1 } })],
-])("update() counts %s as a guess: %s", async (_, isGuess, change) => {
-  expect(await planned("json", text, change, schema)).toMatchObject({ isGuess });
-  expect(await planned("json", JSON.stringify(schema.parse(document)), change, schema)).toMatchObject({
-    isGuess: false,
-  });
+test.each<[string, Change]>([
+  ["a list item", (d) => void (d.pools[0] = { pool: 13 })],
+  ["an equal list item", (d) => void (d.pools[0] = { pool: 3 })],
+  ["a nested object", (d) => void (d.stages.prod = { db: { pool: 5 } })],
+])("update() rejects a new object in the place of %s with stripped keys", async (_, change) => {
+  await expect(updated("json", text, change, schema)).rejects.toThrow(/edit\(\).*is a new object/s);
 });
 
 test.each<[string, Change]>([
   ["comes with a shallow copy", (d) => void (d.stages.prod = { ...d.stages.staging })],
   ["is repeated in its list", (d) => void d.pools.push(d.pools[0])],
-  ["replaces an object", (d) => void (d.stages.prod.db = d.defaults)],
-  ["replaces a list item", (d) => void (d.pools[0] = d.defaults)],
+  ["is the template of another", (d) => void d.named.push({ ...d.named[0], name: "c" })],
 ])("with stripped keys, update() rejects an object in two places that %s", async (_, change) => {
   await expect(updated("json", text, change, schema)).rejects.toThrow(/edit\(\).*two places/s);
 });
@@ -71,7 +64,7 @@ test("update() accepts an object in two places that has only a redacting instanc
   expect(JSON.parse(written ?? "")).toMatchObject({ b: { key: "k" } });
 });
 
-test("update() rejects a pairing that a numeric identifier contradicts", async () => {
+test("update() keeps the stripped keys of copies that have only a numeric identifier", async () => {
   const tenants = Array.from({ length: 400 }, (_, tenantId) => ({
     tenantId,
     plan: "free",
@@ -80,9 +73,8 @@ test("update() rejects a pairing that a numeric identifier contradicts", async (
     token: tenantId,
   }));
   const list = z.array(z.object({ tenantId: z.number(), plan: z.string(), on: z.boolean(), pool: z.number() }));
-  await expect(updated("json", JSON.stringify(tenants), (d) => d.toSpliced(3, 1).map(resized), list)).rejects.toThrow(
-    "edit()",
-  );
+  const change: Change = (d) => d.toSpliced(3, 1).map(resized);
+  expect(JSON.parse((await updated("json", JSON.stringify(tenants), change, list)) ?? "")).toEqual(change(tenants));
 });
 
 test.each([4, null, undefined])(
@@ -93,10 +85,10 @@ test.each([4, null, undefined])(
   },
 );
 
-test("update() stores a renamed key that the schema reads and limits", async () => {
+test("update() stores a renamed key that the schema also reads under its new name", async () => {
   const both = z
     .object({ size: z.number().optional(), pool: z.number().default(4) })
-    .transform(({ size, pool }) => ({ pool: Math.min(size ?? pool, 8) }));
+    .transform(({ size, pool }) => ({ pool: size ?? pool }));
   expect(JSON.parse((await updated("json", '{"size":6}', resized, both)) ?? "")).toEqual({ pool: 9 });
 });
 
