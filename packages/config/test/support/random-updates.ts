@@ -97,14 +97,18 @@ export function randomUpdate(seed: number): RandomUpdate {
   };
   const expected = structuredClone(stored);
   change(expected);
+  // A copy in a new place cannot be told from a literal, so it states its default and its coerced port.
+  const asCopy = (one: Loose): Loose => (addsCopy(kinds) ? { weight: 1, ...one, port: Number(one.port) } : one);
   // Neither the order of a list that the schema sorts nor the type of a coerced port has a meaning.
   const canonical = (document: Loose): unknown => {
     const canonicalList = (each: Loose[]): unknown =>
-      (sorts ? each.toSorted((a, b) => a[key].localeCompare(b[key])) : each).map((one) =>
-        one.password === undefined || stored.main.concat(stored.spare).some((old) => old.password === one.password)
-          ? one
-          : { ...one, port: Number(one.port) },
-      );
+      (sorts ? each.toSorted((a, b) => a[key].localeCompare(b[key])) : each)
+        .map(asCopy)
+        .map((one) =>
+          one.password === undefined || stored.main.concat(stored.spare).some((old) => old.password === one.password)
+            ? one
+            : { ...one, port: Number(one.port) },
+        );
     return { ...document, main: canonicalList(document.main), spare: canonicalList(document.spare) };
   };
   const has = (...some: string[]): boolean => some.some((kind) => kinds.has(kind));
