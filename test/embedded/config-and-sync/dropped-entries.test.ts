@@ -72,7 +72,9 @@ describe.for<[string, (path: string) => Promise<Writer>]>([
     const { writer, version } = await writerOf({ a: 1 });
     await writer.update((draft) => void draft.size++);
     expect(await version()).toBe(1);
-    await writer.update((draft) => void expect(draft.limits).toEqual(new Map([["a", 1]])));
+    await writer.update((draft) => {
+      expect(draft.limits).toEqual(new Map([["a", 1]]));
+    });
   });
 
   test("update() and set() accept an emptied Map and a derived Set", async () => {

@@ -296,7 +296,7 @@ class Merge {
     const merged = continued.map((old, position) => {
       const [here, item] = [old ?? noPart, next[position]];
       // If the assumption is wrong, a change reaches another stored item, which then reads back differently.
-      if (here.isAssumed === true && isSame(item, here.shown) && !isSame(item, here.stored))
+      if (here.isAssumed && isSame(item, here.shown) && !isSame(item, here.stored))
         this.#expectKept(here, [...path, position], "required");
       return this.#part(here, item, [...path, position], isMoved) ?? null;
     });
