@@ -35,7 +35,8 @@ assert.ok(
   options.some(({ name }) => name === "closeOnExit"),
   "the search for options must find closeOnExit",
 );
-const unknown = options.filter(({ name }) => !mayIgnore("exists", name) && !safetyOptions.has(name));
+// No option changes the result of whoAmI(), so it ignores every listed option that is not a safety option.
+const unknown = options.filter(({ name }) => !mayIgnore("whoAmI", name) && !safetyOptions.has(name));
 for (const { table, name } of unknown)
   console.error(`list ${name} (${table}) in packages/core/src/arguments/foreign-options.ts`);
 if (unknown.length > 0) process.exitCode = 1;

@@ -100,7 +100,7 @@ export function partsOf(value: unknown): (readonly [Key, unknown])[] {
   return isRecord(value) ? Object.entries(value) : [];
 }
 
-export function partAt(value: unknown, key: Key): unknown {
+function partAt(value: unknown, key: Key): unknown {
   return Array.isArray(value) ? value[key as number] : member(value, String(key));
 }
 

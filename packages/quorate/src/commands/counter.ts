@@ -109,7 +109,7 @@ const unknownDetails =
 
 function addLayout(command: Command): Command {
   return command.addOption(
-    new Option("--layout <layout>", "encoding of the value in the znode; default int64").choices([
+    new Option("--layout <layout>", "encoding of the value in the znode (default int64)").choices([
       "int64",
       "int32",
       "text",

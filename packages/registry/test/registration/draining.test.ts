@@ -44,11 +44,11 @@ test("drain() logs no error if the registration is closed before its entry is di
 
 test.for([
   ["fails validation", null],
-  ["cannot be written as JSON", 1n],
+  ["cannot be written as JSON", Number.NaN],
   ["is too large", "x".repeat(2_000_000)],
 ] as const)("drain() disables the entry if its payload was changed in place and %s", async ([, load]) => {
   const { client, error } = await start();
-  const schema = z.object({ load: z.union([z.string(), z.bigint()]) });
+  const schema = z.object({ load: z.union([z.string(), z.nan()]) });
   const payload = { load: "low" };
   const registration = await new ServiceRegistry(client, { schema }).register({ ...orders, payload });
   Object.assign(payload, { load });
