@@ -80,6 +80,8 @@ export class NumberLayout {
   }
 
   #fromDigits(data: Uint8Array): bigint | undefined {
+    // Nearly every binary number starts with a zero byte, and needs no string.
+    if (data[0] === 0) return undefined;
     // A longer string cannot fit in 64 bits, so it is not parsed.
     const digits = data.length > 20 ? "" : Buffer.from(data).toString("latin1");
     const number = /^-?\d+$/.test(digits) ? BigInt(digits) : undefined;
