@@ -82,6 +82,11 @@ test.each<[string, Znodes, object]>([
     { maxSize: "2", MAX_SIZE: "2", "max-size": "2" },
   ],
   [
+    "two entries of a map in one context, whose names differ only by a dash",
+    { "orders/tenants.ab-c.token": "T", "orders/tenants.a-bc.url": "u" },
+    { tenants: { "ab-c": { token: "T" }, "a-bc": { url: "u" } } },
+  ],
+  [
     "the keys below each spelling of a parent",
     { "application/myDb.a": "1", "application/myDb.b": "1", "orders/my-db.b": "2" },
     { myDb: { a: "1", b: "2" }, "my-db": { a: "1", b: "2" } },
