@@ -4,7 +4,7 @@ import { LeaderLatch } from "@quorate/leader";
 import { Group } from "@quorate/liveness";
 import { Mutex, Semaphore } from "@quorate/lock";
 import { ServiceRegistry } from "@quorate/registry";
-import { AtomicCounter, IdGenerator, SharedValue } from "@quorate/sync";
+import { AtomicCounter, IdGenerator, Queue, SharedValue } from "@quorate/sync";
 import { describe, expect, test } from "vitest";
 import { zookeeperForTest } from "../support/zookeeper.ts";
 
@@ -101,5 +101,24 @@ test.for(["before", "after"])("proclaim() rejects if a value was stored %s the t
     expect(Buffer.from((await client.get("/orders")).data ?? []).toString()).toBe('{"pool":8}');
     await client.set("/orders", "");
     await term.proclaim("address");
+  });
+});
+
+test.for(["/orders", "/orders/queue"])("a counter at /orders rejects if a queue at %s has an item", async (path) => {
+  const client = await (await zookeeperForTest()).open();
+  await new Queue(client, path).put(1);
+  await expect(new AtomicCounter(client, "/orders").increment()).rejects.toMatchObject(error);
+  expect((await client.exists("/orders"))?.version).toBe(0);
+});
+
+test("a value does not replace a proclamation", async () => {
+  const client = await (await zookeeperForTest()).open();
+  await new LeaderLatch(client, "/orders").run(async (term) => {
+    await term.proclaim("address");
+    await expect(new SharedValue(client, "/orders").set(7)).rejects.toMatchObject(error);
+    await expect(new Semaphore(client, "/permits", { limit: { path: "/orders" } }).setLimit(2)).rejects.toMatchObject(
+      error,
+    );
+    expect((await client.exists("/orders"))?.version).toBe(1);
   });
 });

@@ -32,7 +32,7 @@ const formats = {
   // cf9c2cb4, 7127e4f5, 7fbd7089, b69cc761, 56070fad, ce5fb9e2, 67186192, 4c77a616, 54f6fd0d, 61b68179,
   // a7eeb4b9 and e0e7384f write this format.
   6: join(import.meta.dirname, "data/format-6"),
-  // A record of a configuration's history has `repeats`.
+  // A record of a configuration's history has `repeats`, and its index has `earlier`.
   7: join(import.meta.dirname, "data/format-7"),
 };
 let server: EmbeddedServer;
@@ -305,4 +305,10 @@ test("Queue delivers an item that was stranded with a-1- in its name", async () 
   expect(again).toMatchObject({ value: item.value, jobId: item.jobId, attempts: 1 });
   await again.ack();
   expect(await queue.size()).toBe(0);
+});
+
+test("a history of format 7 restores a version from before its dropped duplicates", async () => {
+  await open(formats[7]);
+  await using config = await ConfigWatcher.open(client, "/config/repeated", { history: 3 });
+  expect((await config.rollback(0)).value).toEqual({ poolSize: 4 });
 });

@@ -22,6 +22,8 @@ export interface HistoryBase {
   readonly head: Znode | undefined;
   /** The records, oldest first. */
   readonly records: readonly HistoryRecord[];
+  /** Whether an unrecorded value repeats the bytes of the newest record, if they were compared. */
+  readonly nodeRepeats?: boolean | undefined;
   /** The limit in the index. */
   readonly keep: number | undefined;
   /** The names of the existing entries. */
@@ -34,7 +36,7 @@ export interface HistoryBase {
 export type Version = HistoryRecord | Omit<HistoryRecord, "entry">;
 
 /** Lists the versions, oldest first. If the znode exists, the last one is its current value. */
-export function versionsOf({ node, head, records }: HistoryBase): Version[] {
+export function versionsOf({ node, head, records, nodeRepeats }: HistoryBase): Version[] {
   const versions: Version[] = [...records];
   const newest = records.at(-1);
   // The newest record's mzxid and time were unknown when it was written.
@@ -43,7 +45,7 @@ export function versionsOf({ node, head, records }: HistoryBase): Version[] {
   }
   // That record describes the current value only if one transaction wrote both.
   const isRecorded = newest !== undefined && head?.stat.mzxid === node?.stat.mzxid;
-  return node === undefined || isRecorded ? versions : [...versions, recordOf(node)];
+  return node === undefined || isRecorded ? versions : [...versions, { ...recordOf(node), repeats: nodeRepeats }];
 }
 
 /** The znode's current version, as its stat describes it. */

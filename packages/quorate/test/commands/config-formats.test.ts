@@ -241,6 +241,19 @@ describe("ambiguous YAML", () => {
     },
   );
 
+  test("config diff and rollback find a version that was dropped as a duplicate", async () => {
+    const path = await stored("a: 0");
+    for (const next of ["a: 1", "a: 1", "a: 2"]) await config("set", path, next, "--keep", "2");
+    expect(await config("diff", path, "1")).toMatchObject({ stdout: expect.stringContaining("-a: 1") });
+    expect(await config("rollback", path, "1")).toMatchObject({ status: 0 });
+    expect(await textOf(path)).toBe("a: 1");
+  });
+
+  test("config set --dry-run accepts an ambiguous value, which the stored document may have", async () => {
+    const result = await config("set", await stored("a: off"), "a: off", "--format", "yaml", "--dry-run");
+    expect(result).toMatchObject({ status: 0, stderr: expect.stringContaining("unless the stored document") });
+  });
+
   test.each(["{ on: y, off: n }", "2024-05-01", '"off"', "!!str off", "!env NAME", "[0, 007, 0.5, 0x1f, 1.2.3, a_1]"])(
     "config set accepts %s",
     async (value) => {

@@ -15,6 +15,9 @@ interface CounterContext {
   readonly path: string;
 }
 
+/** The eight bytes of a lower number are never all digits. */
+export const highCounter: bigint = 3n * 10n ** 18n;
+
 const widths: Readonly<Record<CounterLayout, 32 | 64>> = { int64: 64, int32: 32, text: 64 };
 
 export function isCounterLayout(name: unknown): name is CounterLayout {
@@ -25,13 +28,14 @@ export function isCounterLayout(name: unknown): name is CounterLayout {
 export class NumberLayout {
   readonly name: CounterLayout;
   readonly bits: 32 | 64;
-  readonly #isDefault: boolean;
+  /** False if the user has chosen the layout, or this counter has itself written a number that may look like digits. */
+  #rejectsDigits: boolean;
 
   /** @param name undefined if the user has not chosen a layout */
   constructor(name: CounterLayout | undefined) {
     this.name = name ?? "int64";
     this.bits = widths[this.name];
-    this.#isDefault = name === undefined;
+    this.#rejectsDigits = name === undefined;
   }
 
   fits(value: bigint): boolean {
@@ -41,8 +45,8 @@ export class NumberLayout {
   /** @throws CounterDataError */
   decode(data: Uint8Array, context: CounterContext): bigint {
     // As a binary number, eight digits are above 3 * 10^18, which hardly any counter reaches.
-    if (this.#isDefault && data.length === 8 && this.#fromDigits(data) !== undefined) {
-      throw new CounterDataError(
+    if (this.#rejectsDigits && data.length === 8 && this.#fromDigits(data) !== undefined) {
+      throw new CounterDigitsError(
         `${context.op} ${context.path}: expected a number in the int64 layout, got decimal digits; use a counter with layout: "text", or with layout: "int64" for a binary number above 3 * 10^18`,
         context,
       );
@@ -56,6 +60,7 @@ export class NumberLayout {
   }
 
   encode(value: bigint): Uint8Array {
+    if (value >= highCounter) this.#rejectsDigits = false;
     if (this.name === "text") return Buffer.from(String(value));
     const data = new Uint8Array(this.bits / 8);
     const view = new DataView(data.buffer);
@@ -100,3 +105,6 @@ export class CounterDataError extends QuorateError {
   static override readonly name: string = "CounterDataError";
   readonly code = "COUNTER_DATA";
 }
+
+/** The znode's eight bytes are all digits, so they may be a text counter. */
+export class CounterDigitsError extends CounterDataError {}

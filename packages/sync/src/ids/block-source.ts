@@ -2,6 +2,7 @@ import { type Client, QuorateError, ZnodeReplacedError } from "@quorate/core";
 import { asNotApplied } from "@quorate/core/internal";
 import type { AtomicCounter } from "../atomic-counter.ts";
 import type { ChangeOptions, CounterChange } from "../counter/change-batcher.ts";
+import { CounterDataError, CounterDigitsError } from "../counter/number-layout.ts";
 
 /** The counter of an `IdGenerator` was deleted, restored or set back, so its ids may have been handed out before. */
 export class CounterResetError extends QuorateError {
@@ -35,6 +36,7 @@ export class BlockSource {
   async reserve(size: number, options: ChangeOptions): Promise<Block> {
     const { signal } = options;
     const change = await this.#counter.add(size, options).catch((error: unknown) => {
+      if (error instanceof CounterDigitsError) throw this.#holdsDigits();
       throw error instanceof ZnodeReplacedError ? this.#reset("was recreated", error) : error;
     });
     const previous = this.#previous;
@@ -51,6 +53,13 @@ export class BlockSource {
     this.#czxid ??= czxid;
     if (czxid !== undefined && czxid !== this.#czxid) throw this.#reset("was recreated");
     return { next: change.before + 1n, last: change.after };
+  }
+
+  /** Replaces the counter's error, whose remedy is an option that a generator does not have. */
+  #holdsDigits(): CounterDataError {
+    const { path } = this.#counter;
+    const message = `next ${path}: expected a binary counter, got decimal digits; if this is a text counter, use another path, with an "initial" above its value; if the ids are above 3 * 10^18, pass initial: 3n * 10n ** 18n`;
+    return new CounterDataError(message, { op: "next", path });
   }
 
   #reset(what: string, cause?: unknown): CounterResetError {

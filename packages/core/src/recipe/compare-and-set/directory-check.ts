@@ -5,10 +5,37 @@ import { InvalidArgumentError } from "../../errors/client-errors.ts";
 import { asNotApplied } from "../../errors/outcome.ts";
 import { NoAuthError, NoNodeError } from "../../errors/server-errors.ts";
 import { quorumRead } from "../../operations/quorum-read.ts";
+import type { Znode } from "../../operations/znode-types.ts";
 import { joinPath } from "../../znode/path.ts";
 
 /** How many children are read concurrently. */
 const batchSize = 100;
+
+/** A queue's items, dead letters and their records are persistent, but the queue deletes them after use. */
+const queuePath = /\/(?:(?:items|failed)\/q-?\d+-.*\d{9}|(?:keys|details)\/(?:[\da-z]{18,20}|key-[\w-]{43,64}))$/;
+
+/** A proclamation starts with its term's fencing token: 16 hexadecimal digits and a line feed. */
+const proclamationHeaderBytes = 17;
+
+/**
+ * Rejects a value that would replace a leader's proclamation, which shows that the znode is an election's container.
+ *
+ * @throws InvalidArgumentError
+ */
+export function assertNotElection(path: string, node: Znode | undefined): void {
+  if (node?.data == null || !mayHoldProclamation(node.stat)) return;
+  const header = String.fromCharCode(...node.data.subarray(0, proclamationHeaderBytes));
+  if (!/^[\da-f]{16}\n$/.test(header)) return;
+  // The token is the czxid of a child that existed at the time of the write.
+  const token = BigInt(`0x${header.trim()}`);
+  if (token < node.stat.czxid || token > node.stat.mzxid) return;
+  const message = `${path} is an election's container, which the servers delete with its value after its last child; move the value to a path of its own, such as ${path}-value`;
+  throw new InvalidArgumentError(message, { op: "set", path });
+}
+
+function mayHoldProclamation(stat: Stat | undefined): boolean {
+  return stat !== undefined && stat.cversion !== 0 && stat.version !== 0 && stat.dataLength >= proclamationHeaderBytes;
+}
 
 /** A stat does not show a container, but a znode that has had children and no data was created as a parent. */
 export function mayBeContainer(client: Client, path: string, stat: Stat | undefined): boolean {
@@ -43,15 +70,17 @@ export async function assertKeepsValue(
 
 /** Like `assertKeepsValue()`, for a caller that has not read the znode. A write needs no read permission. */
 export async function assertPathKeepsValue(client: Client, path: string, options: CallOptions): Promise<void> {
-  const stat = await ifReadable(client.exists(path, options)).catch((error: unknown) =>
-    Promise.reject(asNotApplied(error)),
-  );
+  const read = <T>(reading: Promise<T>): Promise<T | undefined> =>
+    ifReadable(reading).catch((error: unknown) => Promise.reject(asNotApplied(error)));
+  const stat = await read(client.exists(path, options));
+  if (mayHoldProclamation(stat)) assertNotElection(path, await read(client.get(path, options)));
   await assertKeepsValue(client, path, stat, options);
 }
 
 /** The servers never delete a znode that is not ephemeral and has never had children, so its ancestors stay too. */
 async function hasLastingDescendant(client: Client, path: string, options: CallOptions): Promise<boolean> {
-  const names = (await ifReadable(client.children(path, options))) ?? [];
+  const children = (await ifReadable(client.children(path, options))) ?? [];
+  const names = children.filter((name) => !queuePath.test(joinPath(path, name)));
   for (let start = 0; start < names.length; start += batchSize) {
     const paths = names.slice(start, start + batchSize).map((name) => joinPath(path, name));
     const stats = await Promise.all(paths.map((child) => ifReadable(client.exists(child, options))));

@@ -16,9 +16,10 @@ export function formatVersionArgument(wanted: VersionArgument): string {
 
 /** @throws UsageError if several versions have the number, as they can after the znode was recreated */
 export function findVersion(
-  versions: readonly KeptVersion<string>[],
+  listed: readonly KeptVersion<string>[],
   wanted: VersionArgument,
 ): KeptVersion<string> | undefined {
+  const versions = listed.flatMap((kept) => [kept, ...(kept.duplicates ?? []).map((other) => ({ ...kept, ...other }))]);
   if (typeof wanted === "bigint") return versions.find(({ mzxid }) => mzxid === wanted);
   const found = versions.filter(({ version }) => version === wanted);
   if (found.length < 2) return found[0];
