@@ -107,6 +107,23 @@ describe.for<[string, (client: Client) => Promise<Writer>]>([
       expect(await stored()).toBe(11);
     }));
 
+  it("reject if the callback of an update() makes one on every run", () =>
+    simulate(runs(1), async (world) => {
+      const { writer, stored } = await start(world);
+      const update = writer.update(
+        async (value) => {
+          await writer.update((inner) => inner + 1);
+          return value + 10;
+        },
+        { timeoutMs: 20_000 },
+      );
+      await expect(update).rejects.toMatchObject({
+        code: "INVALID_ARGUMENT",
+        message: expect.stringContaining("change the draft"),
+      });
+      expect(await stored()).toBe(2);
+    }));
+
   it("do not wait for the update() whose callback makes them", () =>
     simulate(runs(1), async (world) => {
       const { writer, stored } = await start(world);

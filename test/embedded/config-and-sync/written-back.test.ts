@@ -71,19 +71,68 @@ describe.each<[string, (path: string, schema: z.ZodType<object>) => Promise<unkn
   test.each<[string, z.ZodType, unknown]>([
     ["a converted number", seconds, 5],
     ["a converted number in a list", z.array(z.object({ ttl: seconds })), [{ ttl: 5 }]],
-    ["a wrapped password in a list", z.array(password), ["example"]],
+    ["a list whose output overlaps its stored items", z.array(seconds), [1, 1_000]],
+    ["a wrapped password that is the schema's default", z.string().default("example").pipe(password), undefined],
+    ["a resolved placeholder", z.string().transform((text) => text.replace("$PASSWORD", "example")), "a:$PASSWORD"],
   ])("rejects %s and names edit()", async (_name, field, key) => {
     expect(await run(field, key)).toEqual({ error: expect.stringMatching(/key.*edit\(\)/), stored: { key, pool: 1 } });
   });
 
   test.each<[string, z.ZodType, unknown, unknown]>([
     ["a wrapped password as its text", password, "example", "example"],
+    [
+      "a reversed list of passwords as its text",
+      z.array(password).transform((list) => list.toReversed()),
+      ["a", "b"],
+      ["a", "b"],
+    ],
+    ["a normalized string", z.string().trim().toLowerCase(), " Info ", "info"],
     ["a coerced number", z.coerce.number(), "80", 80],
     ["a URL", url, "http://a/", "http://a/"],
     ["a sorted list", z.array(z.number()).transform((list) => list.toSorted((a, b) => a - b)), [2, 1], [1, 2]],
   ])("stores %s", async (_name, field, before, key) => {
     expect(await run(field, before)).toEqual({ error: undefined, stored: { key, pool: 2 } });
   });
+});
+
+const storedAt = async (path: string): Promise<unknown> =>
+  JSON.parse(Buffer.from((await client.get(path)).data ?? []).toString());
+
+test.each(["invalid", "deleted"])("set() rejects the last valid output if the znode is %s", async (state) => {
+  const path = `/value-${count++}`;
+  await client.create(path, '{"ttl":5}');
+  const shared = new SharedValue(client, path, { schema: z.object({ ttl: seconds }) });
+  const { value } = await shared.get();
+  await (state === "deleted" ? client.delete(path) : client.set(path, "{"));
+  await expect(shared.set({ ...value })).rejects.toThrow(/ttl.*edit\(\)/);
+  await shared.set({ ttl: 6 });
+  expect(await storedAt(path)).toEqual({ ttl: 6 });
+});
+
+test("a password in the result of a write is written as its text", async () => {
+  const schema: z.ZodType<object> = z.object({ key: password, pool: z.number() });
+  const shared = new SharedValue(client, "/chain", { schema });
+  const first = await shared.set({ key: "example", pool: 1 });
+  const { current } = await shared.compareAndSet(first, { ...first.value, pool: 2 });
+  await shared.set({ ...current.value, pool: 3 });
+  expect(await storedAt("/chain")).toEqual({ key: "example", pool: 3 });
+});
+
+test("set() rejects a changed list of passwords", async () => {
+  await client.create("/list", '["a","b"]');
+  const shared = new SharedValue<Password[], unknown>(client, "/list", { schema: z.array(password) });
+  const { value } = await shared.get();
+  await expect(shared.set([value[0], value[0]])).rejects.toThrow("edit()");
+  expect(await storedAt("/list")).toEqual(["a", "b"]);
+});
+
+test("compareAndSet() ignores a mutation after the call", async () => {
+  const shared = new SharedValue(client, "/mutated", { initial: { n: 0 } });
+  const next = { n: 1 };
+  const swap = shared.compareAndSet(await shared.get(), next);
+  next.n = 2;
+  await swap;
+  expect(await storedAt("/mutated")).toEqual({ n: 1 });
 });
 
 test("each reader of a configuration gets its own URL and URLSearchParams", async () => {

@@ -1,4 +1,5 @@
 import { chain, isPromise, type MaybePromise } from "../async/promises.ts";
+import { replaceIgnoredBigints } from "./ignored-bigints.ts";
 import type { SchemaIssue, ValueIssue } from "./issues.ts";
 import { type Leaf, leavesOf, replaced, valueAt } from "./leaves.ts";
 import type { Schema } from "./schema.ts";
@@ -55,11 +56,11 @@ type Result<Value> = Awaited<ReturnType<Schema<Value>["~standard"]["validate"]>>
 /** A schema that stops at its first issue needs one round for each integer. */
 const maxRounds = 16;
 
-/** Wraps a schema, so that it receives a number wherever it rejects a bigint. */
+/** Wraps a schema, so that it receives a number wherever it rejects or ignores a bigint. */
 export function withNumberFallback<Value>(schema: Schema<Value>): Schema<Value> {
   const validate = (value: unknown): MaybePromise<Result<Value>> =>
     chain(attempt(schema, value), (result) =>
-      result.issues === undefined ? result : retry(schema, value, result, maxRounds),
+      result.issues === undefined ? accept(schema, value, result) : retry(schema, value, result, maxRounds),
     );
   return { "~standard": { validate } };
 }
@@ -75,6 +76,14 @@ function attempt<Value>(schema: Schema<Value>, value: unknown): MaybePromise<Res
   }
 }
 
+/** A valid result may still come from a fallback that has replaced a bigint. */
+function accept<Value>(schema: Schema<Value>, value: unknown, valid: Result<Value>): MaybePromise<Result<Value>> {
+  const steps = replaceIgnoredBigints(value, valid);
+  const resume = (step: IteratorResult<unknown, Result<Value>>): MaybePromise<Result<Value>> =>
+    step.done === true ? step.value : chain(attempt(schema, step.value), (result) => resume(steps.next(result)));
+  return resume(steps.next());
+}
+
 function retry<Value>(
   schema: Schema<Value>,
   value: unknown,
@@ -88,7 +97,7 @@ function retry<Value>(
   if (named.length > 0 && rounds > 0) {
     const next = withNumbers(value, named);
     return chain(attempt(schema, next), (result) =>
-      result.issues === undefined ? result : retry(schema, next, result, rounds - 1),
+      result.issues === undefined ? accept(schema, next, result) : retry(schema, next, result, rounds - 1),
     );
   }
   // A union reports its issue at the object that holds the integer.
@@ -117,7 +126,7 @@ function withFewestNumbers<Value>(
       );
     });
   }
-  return chain(best, ({ result }) => result);
+  return chain(best, ({ numbers, result }) => accept(schema, withNumbers(value, numbers), result));
 }
 
 /** The part of an issue's path that exists in the input. A pipe may have renamed the rest. */

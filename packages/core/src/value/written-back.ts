@@ -1,22 +1,55 @@
-import { types } from "node:util";
+import { isDeepStrictEqual, types } from "node:util";
 import type { ValueIssue } from "./issues.ts";
-import { define, isRecord, isReference, isShared, isUrl } from "./values.ts";
+import { copyOf, define, instancesIn, isRecord, isReference, isShared, isUrl } from "./values.ts";
 
 /** Remembers the stored strings that one schema has made instances from, such as a wrapper that hides a password. */
 export class SourceTexts {
   readonly #sources = new WeakMap<object, { readonly text: string; readonly state: string | undefined }>();
+  /** By their first instance. A list is restored only whole, because the schema may have sorted or filtered it. */
+  readonly #lists = new WeakMap<
+    object,
+    Conversion & { readonly states: readonly (string | undefined)[]; readonly instances: readonly object[] }
+  >();
+  readonly #withoutText = new WeakSet<object>();
   #isEmpty = true;
 
-  /** Skips lists, whose items the schema may have sorted or filtered. */
   record(output: unknown, stored: unknown): void {
     if (!isReference(output) || output === stored) return;
     if (typeof stored === "string" && isInstance(output)) {
       this.#sources.set(output, { text: stored, state: stateOf(output) });
       this.#isEmpty = false;
     } else if (isRecord(output) && isRecord(stored)) {
-      for (const key of Object.keys(stored))
-        this.record(Object.getOwnPropertyDescriptor(output, key)?.value, stored[key]);
+      for (const key of Object.keys(output))
+        this.record(Object.getOwnPropertyDescriptor(output, key)?.value, valuesAt(stored, [key])[0]);
+    } else {
+      const instances = instancesIn(output).filter(isInstance);
+      const [first] = instances;
+      if (first === undefined) return;
+      for (const instance of instances) this.#withoutText.add(instance);
+      if (!Array.isArray(output) || isShared(output) || stored === undefined || instancesIn(stored).length > 0) return;
+      this.#lists.set(first, {
+        output: copyOf(output),
+        stored: copyOf(stored),
+        instances,
+        states: instances.map(stateOf),
+      });
+      this.#isEmpty = false;
     }
+  }
+
+  /** Whether the schema has made the instance without a stored string of its own, as for a default. */
+  lacksText(value: unknown): boolean {
+    return isReference(value) && this.#withoutText.has(value);
+  }
+
+  /** The stored form of a list with instances, if neither the list nor an instance has changed. */
+  #storedList(list: readonly unknown[]): unknown {
+    const instances = instancesIn(list).filter(isInstance);
+    const known = instances[0] && this.#lists.get(instances[0]);
+    if (known === undefined || !isDeepStrictEqual(list, known.output)) return undefined;
+    const isUnchanged = (instance: object, at: number): boolean =>
+      instance === known.instances[at] && known.states[at] !== undefined && known.states[at] === stateOf(instance);
+    return instances.length === known.instances.length && instances.every(isUnchanged) ? known.stored : undefined;
   }
 
   /** Returns the value with the stored string in the place of each such instance that has not changed. */
@@ -26,6 +59,8 @@ export class SourceTexts {
     if (source !== undefined)
       return source.state !== undefined && source.state === stateOf(value) ? source.text : value;
     if (!isRecord(value) && (!Array.isArray(value) || isShared(value))) return value;
+    const list = Array.isArray(value) ? this.#storedList(value) : undefined;
+    if (list !== undefined) return list;
     around.add(value);
     const copy = Array.isArray(value) ? [] : {};
     for (const [key, item] of Object.entries(value)) define(copy, key, this.restore(item, around));
@@ -34,31 +69,71 @@ export class SourceTexts {
   }
 }
 
+/** A stored value and the schema's output for it. */
+export interface Conversion {
+  readonly stored: unknown;
+  readonly output: unknown;
+}
+
 /**
- * Finds a part of the schema's current output in a value that is about to replace the stored one, if readers would get
- * something else for it. The items of a list are compared as a set, because they may have moved.
+ * Finds a part of the schema's output in a value that is about to replace the stored one, if readers would get
+ * something else for it, or if the schema has resolved it from a placeholder. The items of a changed list are compared
+ * as a set, because they may have moved.
  *
  * @param readBack what readers would get for `given`
- * @param current reads the stored value and the schema's output for it
  */
-export async function findWrittenBack(
+export function findWrittenBack(
   given: unknown,
   readBack: unknown,
-  current: () => Promise<{ readonly stored: unknown; readonly output: unknown } | undefined>,
-): Promise<ValueIssue | undefined> {
-  const suspects = changedLeaves([{ value: given, path: [] }], [readBack], []);
-  const now = suspects.length === 0 ? undefined : await current();
-  if (now === undefined) return undefined;
-  for (const { keys, parts } of suspects) {
-    const [outputs, stored] = [leavesOf(valuesAt(now.output, keys)), leavesOf(valuesAt(now.stored, keys))];
-    const found = parts.find(({ value }) => {
-      const isStored =
-        stored.has(leafOf(value)) || (isOpaque(value) && (stored.size === 0 || stored.has(jsonOf(value))));
-      return outputs.has(leafOf(value)) && !isStored;
-    });
-    if (found !== undefined) return { path: found.path, message };
+  now: Conversion,
+  sources: SourceTexts,
+): ValueIssue | undefined {
+  for (const { keys, parts } of groupedLeaves([{ value: given, path: [] }], [readBack], [])) {
+    const [outputValues, storedValues] = [valuesAt(now.output, keys), valuesAt(now.stored, keys)];
+    const [outputs, stored] = [leavesOf(outputValues), leavesOf(storedValues)];
+    const replacedTexts = storedValues
+      .filter((text) => typeof text === "string")
+      .filter((text) => !outputs.has(leafOf(text)));
+    for (const [index, { value, path, isChanged }] of parts.entries()) {
+      if (!outputs.has(leafOf(value)) || stored.has(leafOf(value))) continue;
+      if (isOpaque(value) && (stored.size === 0 ? !sources.lacksText(value) : stored.has(jsonOf(value)))) continue;
+      if (isChanged) return { path, message };
+      if (typeof value !== "string" || replacedTexts.length === 0) continue;
+      // The item at the same position usually matches, which avoids a search.
+      if (isRespelling(value, storedValues[index]) || replacedTexts.some((text) => isRespelling(value, text))) continue;
+      return { path, message: "is the schema's output and would replace the text that it came from; use edit()" };
+    }
+  }
+  const path = findConvertedList(given, readBack, now);
+  return path && { path, message };
+}
+
+/** Finds an unchanged list of the output that would be read back differently, even if its items are stored ones. */
+function findConvertedList(given: unknown, readBack: unknown, { stored, output }: Conversion): string[] | undefined {
+  if (Array.isArray(given)) {
+    const isConverted =
+      readBack !== undefined && isDeepStrictEqual(given, output) && !isDeepStrictEqual(given, readBack);
+    return isConverted && !isDeepStrictEqual(given, stored) ? [] : undefined;
+  }
+  if (!isRecord(given)) return undefined;
+  for (const key of Object.keys(given)) {
+    const at = (value: unknown): unknown => valuesAt(value, [key])[0];
+    const path = findConvertedList(given[key], at(readBack), { stored: at(stored), output: at(output) });
+    if (path !== undefined) return [key, ...path];
   }
   return undefined;
+}
+
+/** Whether the output only extends the stored text, or has no letters and digits but those of the text, in order. */
+function isRespelling(output: string, stored: unknown): boolean {
+  if (typeof stored !== "string") return false;
+  const [text, result] = [stored.trim().toLowerCase(), output.toLowerCase()];
+  let at = 0;
+  const isNext = (letter: string): boolean => {
+    at = text.indexOf(letter, at) + 1;
+    return at > 0;
+  };
+  return result.includes(text) || (result.match(/[\p{L}\p{N}]/gu) ?? []).every(isNext);
 }
 
 const message = "is the schema's output and would be converted again; to change other keys, use edit()";
@@ -68,24 +143,29 @@ interface Part {
   readonly path: readonly PropertyKey[];
 }
 
+interface LeafPart extends Part {
+  /** Whether it may be read back as something else. */
+  readonly isChanged: boolean;
+}
+
 /** A key of an object, or undefined for every item of a list. */
 type Key = string | undefined;
 
-/** The leaves that may be read back as something else, grouped by their keys. */
-function changedLeaves(
+/** The leaves, grouped by their keys. */
+function groupedLeaves(
   given: readonly Part[],
   readBack: readonly unknown[],
   keys: readonly Key[],
-): { readonly keys: readonly Key[]; readonly parts: readonly Part[] }[] {
+): { readonly keys: readonly Key[]; readonly parts: readonly LeafPart[] }[] {
   const leaves = leavesOf(readBack);
-  const parts: Part[] = [];
+  const parts: LeafPart[] = [];
   const children = new Map<Key, Part[]>();
   const add = (key: Key, part: Part): void => void (children.get(key)?.push(part) ?? children.set(key, [part]));
   for (const { value, path } of given) {
     if (Array.isArray(value)) value.forEach((item, at) => add(undefined, { value: item, path: [...path, at] }));
     else if (isRecord(value))
       for (const key of Object.keys(value)) add(key, { value: value[key], path: [...path, key] });
-    else if (value !== undefined && (isOpaque(value) || !leaves.has(leafOf(value)))) parts.push({ value, path });
+    else if (value !== undefined) parts.push({ value, path, isChanged: isOpaque(value) || !leaves.has(leafOf(value)) });
   }
   const readChildren = new Map<Key, unknown[]>();
   for (const value of readBack) {
@@ -99,7 +179,7 @@ function changedLeaves(
   // Where readers get nothing, a key is stripped and not converted.
   const below = [...children].flatMap(([key, inner]) => {
     const read = readChildren.get(key);
-    return read === undefined ? [] : changedLeaves(inner, read, [...keys, key]);
+    return read === undefined ? [] : groupedLeaves(inner, read, [...keys, key]);
   });
   return parts.length === 0 ? below : [{ keys, parts }, ...below];
 }
