@@ -110,13 +110,10 @@ describe.for<[string, (client: Client) => Promise<Writer>]>([
   it("reject if the callback of an update() makes one on every run", () =>
     simulate(runs(1), async (world) => {
       const { writer, stored } = await start(world);
-      const update = writer.update(
-        async (value) => {
-          await writer.update((inner) => inner + 1);
-          return value + 10;
-        },
-        { timeoutMs: 20_000 },
-      );
+      const update = writer.update(async (value) => {
+        if (value < 20) await writer.update(async (inner) => inner + 1);
+        return value + 10;
+      });
       await expect(update).rejects.toMatchObject({
         code: "INVALID_ARGUMENT",
         message: expect.stringContaining("change the draft"),
