@@ -1,8 +1,10 @@
 import { execFileSync } from "node:child_process";
+import { ConfigWatcher } from "@quorate/config";
 import type { Client } from "@quorate/core";
 import { historyPathOf, parentPath } from "@quorate/core/internal";
 import type { EmbeddedServer } from "@quorate/testing";
 import { afterEach, expect, test, vi } from "vitest";
+import { eventually } from "../../../../test/support/eventually.ts";
 import { skipWithout } from "../../../../test/support/process/platform.ts";
 import { zookeeperForFile } from "../../../../test/support/zookeeper.ts";
 import { type Called, call } from "../support/call.ts";
@@ -43,6 +45,14 @@ test.each([
   expect(await config("set", path, "WARN")).toMatchObject({ status: 0, stderr: note });
   expect(await textOf(path)).toBe("WARN");
   expect(await client.children(parentPath(path))).not.toContain(".history");
+});
+
+test("config set --wait needs no --keep for a nested value on which a watcher reports", async () => {
+  const path = await stored("db/pool", "1");
+  await using watcher = await ConfigWatcher.open(client, path, { report: true });
+  await eventually(async () => expect(await watcher.instances()).toHaveLength(1));
+  expect(await config("set", path, "2", "--wait")).toMatchObject({ status: 0 });
+  expect(watcher.value).toBe(2);
 });
 
 test.each(["--quiet", "--json"])("config set %s silently creates a log level in a chroot", async (flag) => {

@@ -1,4 +1,4 @@
-import { catchNoAuth, historyPathOf, parentPath } from "@quorate/core/internal";
+import { catchNoAuth, historyPathOf, parentPath, reportsPathOf } from "@quorate/core/internal";
 import { type HistoryHazard, historyHazardAt } from "@quorate/inspector/parts";
 import type { Command } from "commander";
 import type { Connected } from "../../cli/command.ts";
@@ -24,8 +24,12 @@ export async function historyEffect(
   const { client, out, signal } = run;
   const hazard = await historyHazardAt(client, path, text, { signal });
   const hasKeep = command.getOptionValue("keep") !== undefined;
+  const startsInSpringMap = hazard?.owner === "Spring" && !hazard.isAvoided && !hasKeep;
+  // A ConfigWatcher that reports on this znode has already created the directory, and `--wait` depends on it.
+  const isHarmful =
+    startsInSpringMap && (await catchNoAuth(client.exists(reportsPathOf(path), { signal }))) === undefined;
   const assertHarmless = (): void => {
-    if (hazard?.owner !== "Spring" || hazard.isAvoided || hasKeep) return;
+    if (!isHarmful) return;
     const remedy = "use 'quorate set', or pass --keep once if Spring does not read this directory as a map";
     throw new UsageError(`a history next to ${path} can keep Spring from starting; ${remedy}`);
   };
