@@ -26,6 +26,11 @@ function isRounded(integer: bigint): boolean {
   return String(Number(integer)) !== String(integer);
 }
 
+/** The bigints whose digits a number would change. */
+export function roundedIntegersIn(value: unknown): Leaf<bigint>[] {
+  return leavesOf(value, isBigint).filter((leaf) => isRounded(leaf.value));
+}
+
 /** A copy with a number for each bigint whose digits a number keeps, so that values with the same text are equal. */
 export function withShortIntegers(value: unknown): unknown {
   const short = leavesOf(value, isBigint).filter((leaf) => !isRounded(leaf.value));

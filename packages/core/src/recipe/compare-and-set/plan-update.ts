@@ -21,6 +21,7 @@ import type { Syntax } from "../../value/editing/syntax.ts";
 import { type DecodeResult, type EncodedValue, exceededLimit } from "../../value/format.ts";
 import { decompress } from "../../value/gzip.ts";
 import type { Invalid } from "../../value/issues.ts";
+import { findRoundedInteger, roundedIntegersIn } from "../../value/long-integers.ts";
 import { copyOf, instancesIn, isReference, isShared, treeOf } from "../../value/values.ts";
 import type { TypedValue } from "./typed-value.ts";
 
@@ -138,10 +139,10 @@ async function isAsEncoded<Value>(
   data: Uint8Array,
   stored: DecodeResult<unknown>,
 ): Promise<boolean> {
+  // Only an edit of the text checks the numbers that may come from a rounded integer.
+  if (stored.kind !== "value" || roundedIntegersIn(stored.value).length > 0) return false;
   try {
-    return (
-      stored.kind === "value" && isSameBytes(Buffer.from(await format.codec.encode(stored.value)), decompress(data))
-    );
+    return isSameBytes(Buffer.from(await format.codec.encode(stored.value)), decompress(data));
   } catch {
     // A document can have a number that the codec cannot write, such as 1e400.
     return false;
@@ -215,6 +216,11 @@ async function planMerge<Value>(
   const after = await mergedDocument({ normalize, read }, { ...links, next }).catch(reject);
   if (after.kind === "invalid") throw invalidChange(typed, after, hasInstances, op);
   if (kept !== undefined && isSame(stored, after.value)) return kept;
+  if (format.hasSchema && format.codec.forSchema !== undefined) {
+    // The merge has kept the stored bigints, so such a number was copied from the schema's output.
+    const rounded = await findRoundedInteger(after.value, () => Promise.resolve(stored));
+    if (rounded !== undefined) throw failure(new UnknownFormError(roundedInteger, rounded.path ?? []));
+  }
   if (kept === undefined || syntax === undefined || !editsText) {
     const encoded = encodings.get(after.value) ?? (await typed.encode(after.value, op));
     // With a syntax, the merge has checked each written part.
@@ -249,6 +255,7 @@ function isPlainData(value: unknown): boolean {
 }
 
 const uneditable = "cannot edit the document in place; replace it with set()";
+const roundedInteger = "is the rounding of a stored integer beyond 2^53";
 const useEdit = "change the stored form with edit()";
 
 /** The start of the message for an error from merging or editing. */

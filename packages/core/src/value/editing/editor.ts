@@ -1,6 +1,6 @@
 import { isRecord } from "../values.ts";
 import { EditError } from "./errors.ts";
-import { assertExact, type InexactNumbers, numbersIn } from "./exact-numbers.ts";
+import { assertExact, type InexactNumbers, numbersIn, withDistinctIntegers } from "./exact-numbers.ts";
 import { type Origins, withComments, withMoves } from "./moved-items.ts";
 import { isSame, type Members, partnersOf } from "./same.ts";
 import { beginsLine, commentAfter, lineAfter, lineBegin, marginAt, marginOf, type Splice, spliced } from "./splices.ts";
@@ -78,7 +78,10 @@ function entriesOf(editing: Editing, span: Span, before: Members, after: Members
 
 function editList(editing: Editing, span: Span, before: Items, after: Items, path: Path): void {
   const { children } = span;
-  const partners = partnersOf(before, after);
+  const partners =
+    editing.inexact.ambiguous.size === 0
+      ? partnersOf(before, after)
+      : partnersOf(withDistinctIntegers(before), withDistinctIntegers(after));
   const kept = new Set(partners);
   const removed = before.filter((_, i) => !kept.has(i));
   if (removed.length > 0) assertUnambiguous(editing, before, removed, path);

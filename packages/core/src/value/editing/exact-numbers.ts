@@ -1,8 +1,12 @@
+import { replaced } from "../leaves.ts";
+import { roundedIntegersIn } from "../long-integers.ts";
 import { EditError } from "./errors.ts";
 
 const literal = /0[xob][\da-f_]+|\d[\d_]*(?:\.\d[\d_]*)?(?:e[+-]?\d+)?/gi;
 /** From this number on, JavaScript prints an exponent, so the number is not mistaken for an exact integer. */
 const firstRounded = 1e21;
+/** A long integer this close to a rounded one was probably computed from it, as the next id is. */
+const maxComputedDistance = 2 ** 20;
 
 /** The numbers in a document that JavaScript cannot represent exactly. */
 export interface InexactNumbers {
@@ -32,6 +36,11 @@ export function numbersIn(value: unknown, into: Set<number> = new Set()): Readon
   return into;
 }
 
+/** A copy of a list for comparisons, in which a bigint does not equal its rounding. */
+export function withDistinctIntegers(list: readonly unknown[]): readonly unknown[] {
+  return replaced(list, roundedIntegersIn(list), ({ value }) => `${value}n`) as unknown[];
+}
+
 function isExact(digits: string, number: number): boolean {
   if (/^0[xob]/i.test(digits)) return Number.isSafeInteger(number);
   return significant(digits) === significant(String(number));
@@ -52,8 +61,9 @@ function significant(digits: string): string {
 export function assertExact(value: unknown, inexact: ReadonlySet<number>, path: readonly PropertyKey[]): void {
   if (typeof value === "number") {
     const size = Math.abs(value);
-    const isRounded = Number.isInteger(size) && !Number.isSafeInteger(size) && size < firstRounded;
-    if (isRounded || inexact.has(size))
+    const isLong = size > Number.MAX_SAFE_INTEGER && size < firstRounded;
+    const isNear = (rounded: number): boolean => Math.abs(size - rounded) <= maxComputedDistance;
+    if (inexact.has(size) || (isLong && [...inexact].some(isNear)))
       throw new EditError("is a number that JavaScript cannot represent exactly", path);
   } else if (typeof value === "object" && value !== null) {
     const isList = Array.isArray(value);

@@ -290,7 +290,7 @@ class Merge {
     const found = items.filter(({ index }) => index !== undefined);
     if (Array.isArray(output) && Array.isArray(stored) && found.length < stored.length)
       throw new UnknownFormError("has stored items that cannot be found in the schema's output", path);
-    const continued = continuedItems(items, next, this.#context.byDraft);
+    const continued = continuedItems(items, next, this.#context.byDraft, path);
     const isInPlace = continued.every((old, position) => old === items[position]);
     if (!isInPlace) this.hasPlacedObjects = true;
     const merged = continued.map((old, position) => {

@@ -167,10 +167,36 @@ function itemOrigins(stored: readonly unknown[], output: readonly unknown[]): Or
   const twins = new Set([...indexes.values()].filter((group) => group.length > 1).flat());
   const found = output.map((item) => indexes.get(textOf(item, "to"))?.pop());
   const isFound = !found.includes(undefined);
-  return output.map((item, position) => {
+  const origins = output.map((item, position) => {
     const index = isFound ? found[position] : stored.length === output.length ? position : undefined;
     return { stored: stored[index ?? -1], output: item, index, isAssumed: !isFound || twins.has(index ?? -1) };
   });
+  return withoutShiftedPositions(origins);
+}
+
+/**
+ * A schema that filters one item and adds another keeps the length, but shifts the items between them. If an item has
+ * the scalar that another position stores, then the assumed positions are wrong, and only such scalars link the items.
+ */
+function withoutShiftedPositions(origins: Origin[]): Origin[] {
+  const assumed = origins.filter(({ isAssumed, index }) => isAssumed === true && index !== undefined);
+  const first = assumed[0]?.output;
+  const keys = isRecord(first) ? Object.keys(first).filter((key) => typeof first[key] === "string") : [undefined];
+  for (const key of keys) {
+    const byStored = groupBy(assumed, ({ stored }) => normalizedScalar(stored, key));
+    const byOutput = groupBy(assumed, ({ output }) => normalizedScalar(output, key));
+    const sourceOf = ({ output }: Origin): Origin | undefined => {
+      const scalar = normalizedScalar(output, key);
+      const isUnique = scalar !== "" && byStored.get(scalar)?.length === 1 && byOutput.get(scalar)?.length === 1;
+      return isUnique ? byStored.get(scalar)?.[0] : undefined;
+    };
+    if (assumed.every((origin) => (sourceOf(origin) ?? origin) === origin)) continue;
+    return origins.map((origin) => {
+      const source = origin.isAssumed === true ? sourceOf(origin) : origin;
+      return { ...origin, stored: source?.stored, index: source?.index };
+    });
+  }
+  return origins;
 }
 
 /** Ignores the conversions that schemas often apply to a name: coercion, trimming, case and `new URL()`. */
