@@ -16,6 +16,17 @@ const customJson = {
   decode: (data: Uint8Array): unknown => JSON.parse(Buffer.from(data).toString()),
   encode: (value: unknown) => JSON.stringify(value),
 };
+const login = z.object({ ref: z.string(), password: z.string().optional(), n: z.number().optional() });
+const derived = login.transform((given) => ({ ...given, password: resolved.parse(given.ref) }));
+const overridable = login.transform((given) => ({ ...given, password: given.password ?? resolved.parse(given.ref) }));
+const nested = login.transform((given) => ({ ...given, auth: { password: resolved.parse(given.ref) } }));
+class Pool {
+  readonly size: number;
+  readonly timeout: number;
+  constructor({ size, timeout }: Pool) {
+    [this.size, this.timeout] = [size, timeout];
+  }
+}
 let client: Client;
 
 beforeAll(async () => {
@@ -76,6 +87,40 @@ describe.each([
       {},
       (d) => void d.db.n++,
     ],
+    [
+      "the secret of a referenced object",
+      z.preprocess(
+        (given) => ("$ref" in Object(given) ? { password: "hunter2", n: 1 } : given),
+        z.object({ password: z.string(), n: z.number() }),
+      ),
+      { $ref: "db" },
+      (d) => void d.n++,
+    ],
+    [
+      "a URL's substituted password",
+      z.object({ url: z.string().transform((text) => new URL(text.replace("PW", "hunter2"))) }),
+      { url: "pg://u:PW@h/db" },
+      (d) => void (d.url.port = "81"),
+    ],
+    ["the secret of a replaced name", overridable, { ref: "$db" }, (d) => ({ ...d, ref: "other" })],
+    [
+      "the converted keys of an instance",
+      z.object({ pool: z.object({ size: z.number(), timeout: seconds }).transform((given) => new Pool(given)) }),
+      { pool: { size: 1, timeout: 5 } },
+      (d) => void d.pool.size++,
+    ],
+    [
+      "a token that is assigned to another item",
+      z.array(z.object({ host: z.string() })),
+      ["a", "b"].map((host) => ({ host, token: `of-${host}` })),
+      (d) => void Object.assign(d[1], d[0], { host: "b" }),
+    ],
+    [
+      "a copied token that only another member of a union has",
+      z.array(z.union([z.object({ kind: z.literal("a") }), z.object({ kind: z.literal("b"), token: z.string() })])),
+      ["a", "b"].map((kind) => ({ kind, token: `of-${kind}` })),
+      (d) => void d.push({ ...d[0] }),
+    ],
   ])("rejects a change that would store or lose %s", async (_, schema, stored, change) => {
     expect(await updated(schema, stored, change)).toBe("rejected");
   });
@@ -84,6 +129,50 @@ describe.each([
     const db = z.object({ ref: z.string() }).transform(({ ref }) => ({ ref, password: resolved.parse(ref) }));
     const result = await updated(z.record(z.string(), db), { a: { ref: "$db" } }, (d) => void (d.b = { ...d.a }));
     expect(result).toEqual({ a: { ref: "$db" }, b: { ref: "$db" } });
+  });
+
+  test.each([
+    ["a derived secret", derived],
+    ["a nested secret", nested],
+    ["a secret that a stored value could override", overridable],
+  ])("omits %s from a copy and from Object.assign()", async (_, schema) => {
+    const stored = { ref: "$db" };
+    const assigned = await updated(schema, stored, (d) => void Object.assign(d, { ...d, n: 2 }));
+    const copied = await updated(z.record(z.string(), schema), { a: stored }, (d) => void (d.b = { ...d.a }));
+    expect([assigned, copied]).toEqual([
+      { ref: "$db", n: 2 },
+      { a: stored, b: stored },
+    ]);
+  });
+
+  test.each<[string, Change]>([
+    ["a mutation", (d) => void Object.assign(d, { tls: true, port: 80 })],
+    ["a clone", (d) => Object.assign(structuredClone(d), { tls: true, port: 80 })],
+  ])("replaces a stored null with the default that %s assigns", async (_, change) => {
+    const schema = z
+      .object({ tls: z.boolean(), port: z.number().nullish() })
+      .transform(({ tls, port }) => ({ tls, port: port ?? (tls ? 443 : 80) }));
+    expect(await updated(schema, { tls: false, port: null }, change)).toEqual({ tls: true, port: 80 });
+  });
+
+  test("omits a derived secret from the copy of a value that is not the draft", async () => {
+    const copy = { ...overridable.parse({ ref: "$db" }), n: 2 };
+    expect(await updated(overridable, { ref: "$db" }, () => copy)).toEqual({ ref: "$db", n: 2 });
+  });
+
+  test.each(["x", "y"])("stores the default in a literal with the host %s, but not in a spread", async (host) => {
+    const schema = z.object({ db: z.object({ host: z.string(), pool: z.number().default(4) }) });
+    const stored = { db: { host: "x" } };
+    expect(await updated(schema, stored, (d) => void (d.db = { host, pool: 4 }))).toEqual({ db: { host, pool: 4 } });
+    expect(await updated(schema, stored, (d) => void (d.db = { ...d.db, host }))).toEqual({ db: { host } });
+  });
+
+  test("stores a string that the schema also uses in the place of an invalid value", async () => {
+    const schema = z.record(z.string(), z.enum(["info", "warn"]).catch("info"));
+    expect(await updated(schema, { a: "trace", b: "warn" }, (d) => void (d.b = "info"))).toEqual({
+      a: "trace",
+      b: "info",
+    });
   });
 
   test("stores an assignment that equals the default, and no other default", async () => {

@@ -15,7 +15,7 @@ import { partsOf } from "../../value/draft.ts";
 import { edited, yieldIfLarge } from "../../value/editing/edited.ts";
 import { EditError, UnknownFormError } from "../../value/editing/errors.ts";
 import { isUntouchedIn, mergedDocument } from "../../value/editing/inference/merge.ts";
-import { type DraftPart, linkDraft } from "../../value/editing/inference/sources.ts";
+import { type DraftPart, type Links, linkDraft } from "../../value/editing/inference/sources.ts";
 import { isSame } from "../../value/editing/same.ts";
 import type { Syntax } from "../../value/editing/syntax.ts";
 import { type DecodeResult, type EncodedValue, exceededLimit } from "../../value/format.ts";
@@ -103,8 +103,11 @@ export async function planUpdate<Value>(
     if (stored.kind === "value") for (const each of [value, twin]) recordOrigins(each, stored.value);
     source = withInstancesOf(value, twin) as Value;
   }
-  const changed = async (draft: Value): Promise<unknown> => {
-    const next = await typed.applyUpdate(node, draft, change as (draft: Value) => unknown, { keepsKind, op });
+  const changed = async (draft: Value, observed?: Links["observed"]): Promise<unknown> => {
+    const next = await typed.applyUpdate(node, draft, (observed?.(change) ?? change) as (draft: Value) => unknown, {
+      keepsKind,
+      op,
+    });
     // Check the limits first, because comparing and editing are recursive.
     const exceeded = exceededLimit(next);
     if (exceeded !== undefined) throw typed.invalidError("the value is invalid", exceeded, op);
@@ -131,7 +134,7 @@ interface Base<Value> {
   /** The plan if nothing changes; undefined for the fallback value, which is not stored yet. */
   readonly kept: Plan<Value> | undefined;
   /** Runs the callback. */
-  readonly changed: (draft: Value) => Promise<unknown>;
+  readonly changed: (draft: Value, observed?: Links["observed"]) => Promise<unknown>;
 }
 
 async function isAsEncoded<Value>(
@@ -195,7 +198,7 @@ async function planMerge<Value>(
     throw typed.invalidError(uneditable, { ...before, reason: "unencodable" }, op);
   }
   const links = linkDraft(stored, format.hasSchema ? value : stored, draft);
-  const next = await changed(draft);
+  const next = await changed(draft, links.observed);
   if (kept !== undefined && isUntouched(links.root, next)) return kept;
   const reject = async (error: unknown): Promise<never> => {
     // If set() would fail too, its error names the cause.

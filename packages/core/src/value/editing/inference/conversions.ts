@@ -1,7 +1,7 @@
-import { groupBy, isRecord, isReference } from "../../values.ts";
+import { groupBy, isReference } from "../../values.ts";
 import type { Path } from "../editor.ts";
-import { member, valueAt } from "../same.ts";
-import { type DraftPart, normalizedScalar } from "./sources.ts";
+import { valueAt } from "../same.ts";
+import { normalizedScalar } from "./sources.ts";
 
 /**
  * The first of the paths whose value in the draft the schema replaces with another of the same type. Ignores a change of
@@ -19,35 +19,6 @@ export function firstConverted(paths: readonly Path[], draft: unknown, output: u
     replacedByColumn.set(column, replaced);
     return replaced.has(wanted);
   });
-}
-
-/** The strings of a schema's output that are not stored. */
-export interface SchemaStrings {
-  /** Those that the schema has made of another stored value, such as a secret of its name. */
-  readonly converted: ReadonlySet<unknown>;
-  /** Those at keys without a stored value: defaults, and what the schema derives from other keys. */
-  readonly added: ReadonlySet<unknown>;
-}
-
-export function schemaStrings(root: DraftPart): SchemaStrings {
-  const [converted, added] = [new Set<string>(), new Set<string>()];
-  /** @param around the stored scalar from which the schema has made an object or a list around this value */
-  const note = (stored: unknown, output: unknown, around: string | undefined): void => {
-    if (typeof output !== "string" || output === stored || output === "") return;
-    if (around !== undefined) {
-      if (!around.includes(normalizedScalar(output))) converted.add(output);
-    } else if (stored === undefined || stored === null) added.add(output);
-    else if (normalizedScalar(stored) !== normalizedScalar(output)) converted.add(output);
-  };
-  const visit = ({ stored, output, items, members }: DraftPart, outer?: string): void => {
-    if (stored === output) return;
-    note(stored, output, outer);
-    const around = typeof stored === "string" ? normalizedScalar(stored) : outer;
-    for (const item of members?.values() ?? items) visit(item, around);
-    if (isRecord(output)) for (const key of Object.keys(output)) note(member(stored, key), output[key], around);
-  };
-  visit(root);
-  return { converted, added };
 }
 
 /** The wanted values that are not read, while another value of their type is. A filtered item has no such replacement. */

@@ -3,19 +3,32 @@ import { partsOf } from "../../draft.ts";
 import { findDroppedEntries } from "../../dropped-entries.ts";
 import { type DecodeResult } from "../../format.ts";
 import { type Invalid } from "../../issues.ts";
-import { isRecord, isReference, isShared, treeOf } from "../../values.ts";
+import { isRecord, isReference, isShared } from "../../values.ts";
 import type { Path } from "../editor.ts";
 import { EditError, UnknownFormError } from "../errors.ts";
 import { isSame, type Members, member, valueAt } from "../same.ts";
-import { firstConverted, type SchemaStrings, schemaStrings } from "./conversions.ts";
+import { firstConverted } from "./conversions.ts";
 import { continuedItems, type Pairing } from "./list-items.ts";
-import { type DraftPart, noPart, partAt, type Update } from "./sources.ts";
+import {
+  dependsOnSibling,
+  isFallback,
+  marker,
+  maxProbes,
+  type SchemaStrings,
+  schemaStrings,
+  stringsIn,
+  urlParts,
+  withValue,
+} from "./schema-strings.ts";
+import { type DraftPart, noPart, normalizedScalar, partAt, type Update } from "./sources.ts";
 import { assertNoStrippedKeyCopied, lacksStrippedKey } from "./stripped-keys.ts";
 
 const ambiguousInstance =
   "looks like the instance that it replaces, but would change the stored text; assign its stored form, such as a string";
 
 const unstoredInstance = "is an instance that the schema has added, and its stored form is unknown";
+const convertedInstance = "is an instance that the schema has made of other stored values";
+const resolvedString = "is a string that the schema has made of another stored value";
 const replacedObject = "is a new object in the place of one that has keys that the schema strips";
 
 /** Each key costs one validation of the whole document. */
@@ -40,9 +53,9 @@ export async function mergedDocument(
   update: Update,
 ): Promise<{ readonly kind: "value"; readonly value: unknown } | Invalid> {
   let found: SchemaStrings | undefined;
-  const context = { ...update, ...target, strings: () => (found ??= schemaStrings(update.root)) };
+  const context = { ...update, ...target, strings: () => (found ??= schemaStrings(update)) };
   const literal = new Merge(context, {});
-  const omittedKeys = await derivedKeys(context, literal.echoedKeys);
+  const omittedKeys = await derivedKeys(context, literal);
   const exact = omittedKeys.size === 0 ? literal : new Merge(context, { omittedKeys });
   const first = await check(target, exact);
   const keys = exact.rewritableKeys;
@@ -67,35 +80,54 @@ export async function mergedDocument(
   const converted = firstConverted(exact.writtenPaths, update.next, output);
   if (converted !== undefined)
     throw new UnknownFormError("is converted by the schema, so readers would get another value", converted);
-  const resolved = best.merge.writtenPaths.find((path) => {
-    const value = valueAt(update.next, path);
-    return typeof value === "string" && context.strings().converted.has(value);
-  });
-  if (resolved !== undefined)
-    throw new UnknownFormError("is a string that the schema has made of another stored value", resolved);
+  await assertNoSecretWritten(context, best.merge);
   return { kind: "value", value: best.merge.document };
 }
 
-/** No schema returns this string, unless it has read it. */
-const marker = "quorate-marker";
+async function assertNoSecretWritten({ read, root, next, strings }: Context, merge: Merge): Promise<void> {
+  if (merge.expandedPath !== undefined) throw new UnknownFormError(resolvedString, merge.expandedPath);
+  const [fallbacks, defaultKeys] = [new Set<string>(), new Set<unknown>()];
+  for (const path of merge.writtenPaths) {
+    const value = valueAt(next, path);
+    if (typeof value !== "string" || fallbacks.has(value)) continue;
+    const origins = strings().converted.get(value);
+    if (origins !== undefined) {
+      if (!(await isFallback(read, root, value, origins))) throw new UnknownFormError(resolvedString, path);
+      fallbacks.add(value);
+    } else if (strings().read.has(value) && !defaultKeys.has(path.at(-1)) && defaultKeys.size < maxProbes) {
+      if (await dependsOnSibling(read, merge.document, path)) throw new UnknownFormError(resolvedString, path);
+      defaultKeys.add(path.at(-1));
+    }
+  }
+}
 
 /**
  * The copy of an object has the strings that the schema has added to the original. Those that it derives from other
- * keys must not be stored, because they may contain a secret. Unlike a default, such a key ignores its stored value.
+ * keys must not be stored, because they may contain a secret. A key is left out if it ignores its stored value, or if
+ * the callback has only copied it and the schema supplies the same value again.
  */
-async function derivedKeys(context: Context, echoedKeys: ReadonlySet<string>): Promise<Set<string>> {
-  const hasMarker = (value: unknown): boolean =>
-    isRecord(value) || Array.isArray(value) ? Object.values(value).some(hasMarker) : value === marker;
+async function derivedKeys(context: Context, literal: Merge): Promise<Set<string>> {
+  const { read, next, strings } = context;
   const derived = new Set<string>();
-  for (const markedKey of [...echoedKeys].slice(0, maxKeysToRestore)) {
-    const marked = await context.read(new Merge(context, { markedKey }).document);
-    if (marked.kind !== "value" || hasMarker(marked.value)) continue;
-    const { echoedPaths, document } = new Merge(context, { omittedKeys: new Set([markedKey]) });
-    const omitted = await context.read(document);
-    // A key that the schema converts hides the marker too.
-    const isUnread = (output: unknown): boolean =>
-      echoedPaths.every((path) => isSame(valueAt(output, path), valueAt(marked.value, path), "visible"));
-    if (omitted.kind === "value" && isUnread(omitted.value)) derived.add(markedKey);
+  for (const key of [...literal.echoedKeys].slice(0, maxProbes)) {
+    const { echoedPaths, document } = new Merge(context, { omittedKeys: new Set([key]) });
+    const omitted = await read(document);
+    if (omitted.kind !== "value") continue;
+    const isAsOmitted = (output: unknown): boolean =>
+      echoedPaths.every((path) => isSame(valueAt(output, path), valueAt(omitted.value, path), "visible"));
+    const isIgnored = async (): Promise<boolean> => {
+      const marked = await read(new Merge(context, { markedKey: key }).document);
+      // A key that the schema converts hides the marker too.
+      return marked.kind === "value" && !stringsIn(marked.value).includes(marker) && isAsOmitted(marked.value);
+    };
+    const isRead = echoedPaths.every((path) => stringsIn(valueAt(next, path)).some((text) => strings().read.has(text)));
+    const isCopy = async (): Promise<boolean> => {
+      const pin = literal.pinnedKeys.get(key);
+      if (pin === undefined) return isRead;
+      // A constant default stays pinned. A literal may be the copy of a value from outside the draft.
+      return (isRead || pin === "literal") && dependsOnSibling(read, literal.document, echoedPaths[0] ?? []);
+    };
+    if ((isAsOmitted(next) && (await isCopy())) || (await isIgnored())) derived.add(key);
   }
   return derived;
 }
@@ -115,10 +147,13 @@ async function assertNoDefaultRestored(
   const isOutput = (value: unknown, path: Path): boolean => isSame(valueAt(output, path), value, "visible");
   const missed = ignored.filter(({ assigned, path }) => assigned !== undefined && !isOutput(assigned, path));
   if (missed.length === 0) return;
-  const probe = treeOf(document, (leaf) => leaf);
-  for (const { path } of missed)
-    Reflect.deleteProperty(Object(valueAt(probe, path.slice(0, -1))) as object, path.at(-1) ?? "");
-  const result = await read(probe);
+  const result = await read(
+    withValue(
+      document,
+      missed.map(({ path }) => path),
+      undefined,
+    ),
+  );
   const restored = missed.find(({ path }) => result.kind === "value" && isOutput(valueAt(result.value, path), path));
   if (restored !== undefined) throw new UnknownFormError("would have its default after the schema", restored.path);
 }
@@ -184,9 +219,13 @@ class Merge {
   readonly writtenPaths: Path[] = [];
   /** The keys at which a new object has a string that the schema has added to an old one. */
   readonly echoedKeys = new Set<string>();
+  /** Those of the `echoedKeys` that the callback has stated itself. */
+  readonly pinnedKeys = new Map<string, "assignment" | "literal">();
   /** The places at which the `omittedKeys` were left out. */
   readonly echoedPaths: Path[] = [];
-  /** Whether an object is new, moved or repeated. */
+  /** A written string that the schema has made of a stripped key, such as `$ref`. */
+  expandedPath: Path | undefined;
+  /** Whether an object is new, moved or repeated, or has another value at a stripped key. */
   hasPlacedObjects = false;
   readonly #context: Context;
   readonly #variant: Variant;
@@ -219,6 +258,9 @@ class Merge {
     if (isContainer) return this.#map(source, next as Members, path, isMoved);
     if (isUntouched && isReference(next) && mayRedact(next)) throw new UnknownFormError(unstoredInstance, path);
     const written = this.#leaf(source, next, path);
+    if (isReference(next) && isConvertedInstance(source)) throw new UnknownFormError(convertedInstance, path);
+    if (urlParts(next).some((part) => this.#context.strings().inserted.has(part)))
+      throw new UnknownFormError(resolvedString, path);
     if (typeof next !== "object") this.writtenPaths.push(path);
     // The instances differ at most in private state. Writing them could replace a password with its redacted form.
     if (!isSame(next, here.output) && isSame(next, here.output, "visible") && !isStoredAs(written, here.stored))
@@ -247,20 +289,29 @@ class Merge {
       ];
       if (stripped.has(key) && (inherits || isSame(item, storedItem)))
         return this.#rewrites(key) ? undefined : storedItem;
+      if (stripped.has(key) && item !== undefined) this.hasPlacedObjects = true;
       const isUntouched = isUntouchedIn(here, item);
       if (!isUntouched && item === undefined) this.#expectChanged(here, item, at);
       if (item === undefined)
         return isMerged && isUntouched && !stripped.has(key) && !this.#rewrites(key) ? storedItem : undefined;
-      if (source.assignedKeys?.has(key) === true) return this.#part(here, item, at, isMoved);
+      if (source.assignedKeys?.has(key) === true || (isNew && source.unreadKeys?.has(key) === true)) {
+        const unstored = { ...here, stored: undefined };
+        if (!this.#isEchoed(unstored, item))
+          return this.#part(storedItem === null ? unstored : here, item, at, isMoved);
+        this.pinnedKeys.set(key, isNew ? "literal" : "assignment");
+        return this.#echo(key, storedItem === null ? unstored : here, item, at) ?? storedItem;
+      }
       if (!isMerged || !isUntouched || (isReference(item) && storedItem !== undefined))
         return isNew && this.#isEchoed(here, item)
           ? this.#echo(key, here, item, at)
           : this.#part(here, item, at, isMoved);
       if (isSame(item, storedItem)) return storedItem;
       // A default or a derived key has no stored item, and is not written. But a new object states all its values.
-      if (!isMoved && storedItem !== undefined) return storedItem;
+      if (!isMoved && storedItem !== undefined && storedItem !== null) return storedItem;
       if (isMoved || isNew) this.#expectKept(here, at, "preferred");
-      return this.#rewrites(key) ? this.#part(noPart, item, at, false) : storedItem;
+      if (!this.#rewrites(key)) return storedItem;
+      if (storedItem === undefined && this.#isExpanded(source, item)) this.expandedPath ??= at;
+      return this.#part(noPart, item, at, false);
     };
     return Object.fromEntries(
       keys.map((key) => [key, valueOf(key)] as const).filter(([, value]) => value !== undefined),
@@ -275,13 +326,27 @@ class Merge {
   }
 
   #isEchoed({ stored }: DraftPart, item: unknown): boolean {
-    return stored === undefined && typeof item === "string" && this.#context.strings().added.has(item);
+    if (stored !== undefined) return false;
+    const texts = stringsIn(item);
+    // In an object with other strings, each key is decided by itself.
+    const isAdded = (text: string): boolean => this.#context.strings().added.has(text);
+    const source = this.#context.byDraft.get(item);
+    if (source !== undefined) return source.stored === undefined && isSame(item, source.shown) && texts.some(isAdded);
+    return texts.length > 0 && texts.every(isAdded);
+  }
+
+  /** Whether the item replaces a stripped key, and has a string that is not stored, unlike a renamed one. */
+  #isExpanded({ stored, strippedKeys }: DraftPart, item: unknown): boolean {
+    if (!strippedKeys.some((key) => this.#variant.rewrittenKeys?.has(key))) return false;
+    const known = stringsIn(stored).map((text) => normalizedScalar(text));
+    return stringsIn(item).some((text) => !known.some((each) => each.includes(normalizedScalar(text))));
   }
 
   #echo(key: string, here: DraftPart, item: unknown, path: Path): unknown {
     const { markedKey, omittedKeys } = this.#variant;
     this.echoedKeys.add(key);
-    if (omittedKeys?.has(key) !== true) return key === markedKey ? marker : this.#part(here, item, path, false);
+    if (omittedKeys?.has(key) !== true)
+      return key === markedKey ? withMarkers(item) : this.#part(here, item, path, false);
     this.echoedPaths.push(path);
     return undefined;
   }
@@ -347,6 +412,18 @@ class Merge {
 
 export function isUntouchedIn({ shown, assignedKeys }: DraftPart, next: unknown): boolean {
   return assignedKeys === undefined && isSame(next, shown);
+}
+
+function withMarkers(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(withMarkers);
+  if (isRecord(value)) return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, withMarkers(item)]));
+  return typeof value === "string" ? marker : value;
+}
+
+/** Whether the schema has made an instance of a stored object, which writing the instance would not restore. */
+function isConvertedInstance({ stored, output }: DraftPart): boolean {
+  if (!isRecord(stored) || !isReference(output) || !isShared(output)) return false;
+  return "toJSON" in output ? !isStoredAs(output, stored) : !isSame({ ...output }, stored);
 }
 
 /** Whether the instance's `toJSON()` may hide its content, as that of a password's wrapper does. */

@@ -22,6 +22,8 @@ export interface DraftPart {
   readonly members: ReadonlyMap<string, DraftPart> | undefined;
   /** The keys without a stored value that the callback has assigned. Empty if it has assigned one only further down. */
   readonly assignedKeys: ReadonlySet<string> | undefined;
+  /** The keys without a stored value that the callback has not read. A new object cannot have copied them. */
+  readonly unreadKeys: ReadonlySet<string> | undefined;
   /** For a list item: its index in the stored list. */
   readonly index: number | undefined;
   /** For a list item: true if only its position links it to the stored item, although the schema may sort the list. */
@@ -33,12 +35,25 @@ export interface Update {
   readonly root: DraftPart;
   /** The source of each object that the callback received. */
   readonly byDraft: ReadonlyMap<unknown, DraftPart>;
+  /** What the callback has read at keys without a stored value. */
+  readonly readValues: ReadonlySet<unknown>;
   readonly next: unknown;
+}
+
+export interface Links extends Omit<Update, "next"> {
+  /** Wraps the callback, to tell its reads of the draft from those of the library. */
+  readonly observed: (change: (draft: never) => unknown) => (draft: unknown) => unknown;
+}
+
+interface Reads {
+  isObserved: boolean;
+  readonly values: Set<unknown>;
 }
 
 type Origin = Pick<DraftPart, "stored" | "output"> & Partial<Pick<DraftPart, "index" | "isAssumed">>;
 type OpenPart = { -readonly [Key in keyof DraftPart]: DraftPart[Key] } & {
   assignedKeys: Set<string> | undefined;
+  unreadKeys: Set<string> | undefined;
   readonly parent: OpenPart | undefined;
 };
 
@@ -53,6 +68,7 @@ function newPart({ stored, output, index, isAssumed = false }: Origin, parent?: 
     items: none,
     members: undefined,
     assignedKeys: undefined,
+    unreadKeys: undefined,
     index,
     isAssumed,
     parent,
@@ -72,7 +88,8 @@ export function partAt({ stored, output, members }: DraftPart, key: string): Dra
  *
  * @param draft a copy of `output` that has not been changed yet
  */
-export function linkDraft(stored: unknown, output: unknown, draft: unknown): Omit<Update, "next"> {
+export function linkDraft(stored: unknown, output: unknown, draft: unknown): Links {
+  const reads: Reads = { isObserved: false, values: new Set() };
   const byDraft = new Map<unknown, DraftPart>();
 
   const link = (origin: Origin, copy: unknown, parent?: OpenPart): DraftPart => {
@@ -105,7 +122,7 @@ export function linkDraft(stored: unknown, output: unknown, draft: unknown): Omi
         (members ??= new Map()).set(key, inner);
         if (inner.shown !== inner.output) show(key, inner.shown);
       }
-      if (!isStored) observeAssignment(part, copy, key);
+      if (!isStored || (storedObject[key] === null && object[key] !== null)) observeAssignment(part, copy, key, reads);
     }
     part.members = members;
     if (storedObject === object) return;
@@ -116,20 +133,47 @@ export function linkDraft(stored: unknown, output: unknown, draft: unknown): Omi
     }
   };
 
-  return { root: link({ stored, output }, draft), byDraft };
+  const root = link({ stored, output }, draft);
+
+  /** A literal states its values even if it equals the object that it replaces. */
+  const touchLiterals = (part: DraftPart, next: unknown): void => {
+    if (!isReference(next) || part.stored === part.output) return;
+    if (!byDraft.has(next) && [...(part.unreadKeys ?? none)].some((key) => member(next, key) !== undefined))
+      touch(part as OpenPart);
+    for (const [key, inner] of part.members ?? part.items.entries()) touchLiterals(inner, Reflect.get(next, key));
+  };
+
+  const observed: Links["observed"] = (change) => async (given) => {
+    reads.isObserved = true;
+    const result = await change(given as never);
+    reads.isObserved = false;
+    touchLiterals(root, isRecord(result) || Array.isArray(result) ? result : given);
+    return result;
+  };
+
+  return { root, byDraft, readValues: reads.values, observed };
+}
+
+function touch(part: OpenPart): void {
+  for (let outer: OpenPart | undefined = part; outer !== undefined; outer = outer.parent)
+    outer.assignedKeys ??= new Set();
 }
 
 /** No comparison can see the assignment of the value that a default has already supplied, but a setter can. */
-function observeAssignment(part: OpenPart, draft: Members, key: string): void {
+function observeAssignment(part: OpenPart, draft: Members, key: string, reads: Reads): void {
   let value = draft[key];
+  (part.unreadKeys ??= new Set()).add(key);
   Reflect.defineProperty(draft, key, {
-    get: () => value,
+    get() {
+      if (reads.isObserved && part.unreadKeys?.delete(key) === true) reads.values.add(member(part.output, key));
+      return value;
+    },
     set(this: object, assigned: unknown) {
       // A clone may have copied the accessor.
       if (this === draft) value = assigned;
       else define(this, key, assigned);
-      (part.assignedKeys ??= new Set()).add(key);
-      for (let outer = part.parent; outer !== undefined; outer = outer.parent) outer.assignedKeys ??= new Set();
+      touch(part);
+      part.assignedKeys?.add(key);
     },
   });
 }

@@ -8,7 +8,7 @@ import { inspect } from "node:util";
 import { isRecord, isReference } from "../../values.ts";
 import type { Path } from "../editor.ts";
 import { UnknownFormError } from "../errors.ts";
-import { type Members, member } from "../same.ts";
+import { type Members, member, valueAt } from "../same.ts";
 import { Column } from "./conversions.ts";
 import type { DraftPart, Update } from "./sources.ts";
 
@@ -35,11 +35,20 @@ export function assertNoStrippedKeyCopied({ root, next, byDraft }: Update, outpu
     }
   }
   const read = new Column([output]);
+  // Only some members of a union may know the key.
+  const isRead = (path: Path, key: string): boolean => {
+    const object = valueAt(output, path);
+    return isRecord(object) ? Object.hasOwn(object, key) : !read.at([...path, key]).isEmpty;
+  };
   const count = (object: Members, key: string, path: Path): void => {
     const counts = allowed.get(key);
     if (counts === undefined) return;
+    const source = byDraft.get(object);
     // In another object, the schema may know a key of the same name.
-    const isStripped = byDraft.get(object)?.strippedKeys.includes(key) ?? read.at([...path, key]).isEmpty;
+    const isStripped =
+      source !== undefined && member(source.shown, key) !== undefined
+        ? source.strippedKeys.includes(key)
+        : !isRead(path, key);
     const value = comparable(object[key]);
     const left = isStripped ? counts.get(value) : undefined;
     if (left === 0) throw new UnknownFormError("would put keys that the schema strips in two places", path);
