@@ -423,7 +423,8 @@ function withMarkers(value: unknown): unknown {
 /** Whether the schema has made an instance of a stored object, which writing the instance would not restore. */
 function isConvertedInstance({ stored, output }: DraftPart): boolean {
   if (!isRecord(stored) || !isReference(output) || !isShared(output)) return false;
-  return "toJSON" in output ? !isStoredAs(output, stored) : !isSame({ ...output }, stored);
+  const fields = Object.entries(output).filter(([, value]) => value !== undefined);
+  return !isStoredAs("toJSON" in output ? output : Object.fromEntries(fields), stored);
 }
 
 /** Whether the instance's `toJSON()` may hide its content, as that of a password's wrapper does. */
