@@ -9,9 +9,10 @@ import {
   partsOf,
   type StoredPart,
 } from "./stored-parts.ts";
+import { isTypedWord } from "./yaml-spelling.ts";
 
 /** The number of candidates that one value is compared with, which keeps the time linear. */
-const maxCandidates = 16;
+export const maxCandidates = 16;
 
 /**
  * Finds the stored parts that an edit has moved or copied. A scalar has no identity, so this compares values. Each
@@ -25,6 +26,7 @@ export class OriginFinder {
   readonly #byKey: ReadonlyMap<unknown, StoredPart[]>;
   readonly #taggedByValue: ReadonlyMap<unknown, StoredPart[]>;
   readonly #sources = new Map<Change, readonly StoredPart[]>();
+  readonly #contained = new Map<Change, readonly StoredPart[]>();
   readonly #items = new Map<StoredPart, Map<unknown, StoredPart[]>>();
 
   /** @param mayHaveTags false if the document certainly has no tag */
@@ -42,7 +44,7 @@ export class OriginFinder {
       if (keyText !== undefined && keys.has(key)) return true;
       return isCollection(value) ? hasCollection && span.tag !== undefined : values.has(identityOf(value));
     };
-    const needsSearch = mayHaveTags || !isOneAssignment(change);
+    const needsSearch = mayHaveTags || !isOneAssignment(change) || [...values].some(mayHaveSpelling);
     const found = (needsSearch ? findParts(root, matches) : []).toSorted((a, b) => rankOf(b) - rankOf(a));
     const scalars = found.filter(({ value }) => !isCollection(value));
     this.#byValue = groupBy(scalars, ({ value }) => identityOf(value));
@@ -68,26 +70,38 @@ export class OriginFinder {
     // As in `draft.mode = { file: draft.mode }`.
     const isWrapped = (part: StoredPart, outer = parent): boolean =>
       outer !== undefined && (outer.place === part || (outer.parent !== undefined && isWrapped(part, outer.parent)));
-    const isItem = typeof key === "number";
-    const isRelated = (part: StoredPart): boolean => {
-      if (isSameKind(parent?.place?.value, parent?.value)) return !isItem;
-      let left = maxCandidates;
-      for (const name of part.parent?.parts.keys() ?? []) {
-        if (typeof name === "string" && parent?.changes.has(name) === true) return true;
-        if (--left === 0) break;
+    const isNeighbor = (part: StoredPart): boolean =>
+      part.parent === parent?.place ||
+      (parent !== undefined && this.ofCollection(parent).some((source) => source === part.parent));
+    const isRenamed = (part: StoredPart): boolean =>
+      isNeighbor(part) || (part.isRemoved && part.fate === undefined && sharesKey(part.parent, parent));
+    // Under an unrelated key, a scalar is often equal by chance.
+    const hasMoved = (part: StoredPart): boolean => {
+      if (isSwapped(part) || isWrapped(part)) return true;
+      if (typeof key === "number" && typeof part.key === "number") {
+        return (part.fate !== undefined && part.parent === parent?.place) || (part.isRemoved && place === undefined);
       }
-      return false;
+      if (!part.isRemoved) return false;
+      return part.key === key || (place === undefined && (isRenamed(part) || isDistinctive(value)));
     };
-    // A whole number is often equal by chance to one under another key of an unrelated collection.
-    const hasMoved = (part: StoredPart): boolean =>
-      part.fate === "removed" ||
-      isSwapped(part) ||
-      isWrapped(part) ||
-      (part.isRemoved &&
-        (part.key === key || (place === undefined && (!Number.isInteger(value) || isRelated(part))))) ||
-      (part.fate !== undefined && (part.span.tag !== undefined || (isItem && part.parent === place?.parent)));
     const moved = firstOf(this.#byValue, identityOf(value)).filter(hasMoved);
     return best(moved, (part) => Number(part.key === key) + Number(part.parent === parent?.place));
+  }
+
+  /** The stored scalars that a scalar without a known origin may come from, or may equal by chance. */
+  possibleOrigins(change: Change): readonly StoredPart[] {
+    const { value, parent } = change;
+    const displaced = firstOf(this.#byValue, identityOf(value)).filter((part) => rankOf(part) > 0);
+    const copied = parent === undefined ? [] : this.containedIn(parent).flatMap((source) => this.#in(source, change));
+    return [...displaced, ...copied];
+  }
+
+  /** The other stored collections whose parts are all in this one, as after `Object.assign()`. */
+  containedIn(change: Change): readonly StoredPart[] {
+    const isContained = (source: StoredPart): boolean => this.#equalParts(source, change.value) >= source.parts.size;
+    const sources = this.#contained.get(change) ?? this.#candidates(change).filter(isContained);
+    this.#contained.set(change, sources);
+    return sources;
   }
 
   /** The stored scalars that had this value before the edit overwrote them. */
@@ -116,6 +130,30 @@ export class OriginFinder {
     const { value, place, parent, changes, key } = change;
     const outer = parent === undefined ? [] : this.ofCollection(parent).flatMap((source) => this.#in(source, change));
     if (outer.length > 0) return outer.slice(0, maxCandidates);
+    const parts = partsOf(value);
+    const equalParts = (source: StoredPart): number => this.#equalParts(source, value);
+    const isInPlace = isSameKind(place?.value, value) && place?.parts.size !== 0;
+    const isSource = (source: StoredPart): boolean => {
+      if (source.isRemoved) return !isInPlace || equalParts(source) > parts.length - changes.size;
+      if (isInPlace) {
+        // One changed scalar may be an assignment, even if it makes two collections equal.
+        const copied = [...changes.values()].filter((inner) => this.#in(source, inner).length > 0);
+        const needed = Math.min(source.parts.size, parts.length - changes.size + 2);
+        return copied.length > 1 && equalParts(source) >= needed;
+      }
+      const shared = Array.isArray(value)
+        ? equalParts(source)
+        : parts.filter(([name]) => source.parts.has(name)).length;
+      return shared * 2 > Math.min(parts.length, source.parts.size);
+    };
+    return best(this.#candidates(change).filter(isSource), (source) => {
+      const isWhole = source.parts.size === parts.length;
+      return 16 * equalParts(source) + 8 * Number(isWhole) + 2 * rankOf(source) + Number(source.key === key);
+    });
+  }
+
+  /** The other stored collections that share the most changed entries with this one. */
+  #candidates({ value, place, changes }: Change): StoredPart[] {
     const votes = new Map<StoredPart, number>();
     for (const [name, { value: item }] of changes) {
       const equal = isCollection(item) ? [] : firstOf(this.#byEntry, entryOf(name, item));
@@ -124,24 +162,14 @@ export class OriginFinder {
         votes.set(source, (votes.get(source) ?? 0) + 1);
       }
     }
-    const parts = partsOf(value);
-    const equalParts = (source: StoredPart): number =>
-      parts.filter(([name, item]) => this.#in(source, { key: name, value: item }).length > 0).length;
-    const isInPlace = isSameKind(place?.value, value);
-    const isSource = (source: StoredPart): boolean => {
-      if (source.isRemoved) return !isInPlace || equalParts(source) > parts.length - changes.size;
-      // One changed scalar is an assignment, even if it makes two collections equal.
-      if (isInPlace) return changes.size > 1 && equalParts(source) >= Math.max(2, parts.length - changes.size + 2);
-      const shared = Array.isArray(value)
-        ? equalParts(source)
-        : parts.filter(([name]) => source.parts.has(name)).length;
-      return shared * 2 > Math.min(parts.length, source.parts.size);
-    };
-    const candidates = [...votes].toSorted((a, b) => b[1] - a[1]).map(([source]) => source);
-    return best(candidates.slice(0, maxCandidates).filter(isSource), (source) => {
-      const isWhole = source.parts.size === parts.length;
-      return 16 * equalParts(source) + 8 * Number(isWhole) + 2 * rankOf(source) + Number(source.key === key);
-    });
+    return [...votes]
+      .toSorted((a, b) => b[1] - a[1])
+      .slice(0, maxCandidates)
+      .map(([source]) => source);
+  }
+
+  #equalParts(source: StoredPart, collection: unknown): number {
+    return partsOf(collection).filter(([key, value]) => this.#in(source, { key, value }).length > 0).length;
   }
 
   /** The parts of `source` that have the key and the value. An item may have another index. */
@@ -162,6 +190,24 @@ function isOneAssignment({ value, place, changes, places }: Change): boolean {
   if (place === undefined) return false;
   if (!isCollection(value)) return !isCollection(place.value);
   return changes.size === 1 && places.size === place.parts.size && [...changes.values()].every(isOneAssignment);
+}
+
+const mayHaveSpelling = (identity: unknown): boolean =>
+  typeof identity === "string" ? identity.startsWith("\0") || isTypedWord(identity) : typeof identity !== "boolean";
+
+/** Fractions and dates are rarely equal by chance. */
+const isDistinctive = (scalar: unknown): boolean =>
+  typeof scalar === "number" ? !Number.isInteger(scalar) : typeof scalar === "object";
+
+/** Whether a new map has one of the first keys of a stored one. */
+function sharesKey(stored: StoredPart | undefined, map: Change | undefined): boolean {
+  if (stored === undefined || map === undefined || map.place !== undefined) return false;
+  let left = maxCandidates;
+  for (const name of stored.parts.keys()) {
+    if (typeof name === "string" && map.changes.has(name)) return true;
+    if (--left === 0) break;
+  }
+  return false;
 }
 
 const rankOf = (part: StoredPart): number => (part.isRemoved ? 2 : Number(part.fate !== undefined));

@@ -1,7 +1,9 @@
 import { EditError, isRecord, type SourceText, type Span } from "@quorate/core/internal";
 import { OriginFinder } from "./origin-finder.ts";
+import { PredecessorFinder } from "./predecessor-finder.ts";
 import { type Spelling, Verbatim } from "./spelling.ts";
 import { type Change, changeOf, isCollection, isSameKind, type Key, partsOf, StoredPart } from "./stored-parts.ts";
+import { isSwitchWord } from "./yaml-spelling.ts";
 
 type Path = readonly PropertyKey[];
 
@@ -13,6 +15,7 @@ export class StoredText implements SourceText {
   readonly #spelling: Spelling;
   readonly #root: Change;
   readonly #origins: OriginFinder;
+  readonly #predecessors: PredecessorFinder;
   readonly #mergesAliases: boolean;
   readonly #hasIntegerKeys = new Map<Change, boolean>();
   readonly #changedSpans: ReadonlySet<Span>;
@@ -24,6 +27,7 @@ export class StoredText implements SourceText {
     this.#spelling = spelling;
     this.#root = changeOf(after, stored);
     this.#origins = new OriginFinder(stored, this.#root, text.includes("!"));
+    this.#predecessors = new PredecessorFinder(this.#origins);
     this.#mergesAliases = mergesAliases;
     this.#changedSpans = changedSpans(this.#root, new Set());
   }
@@ -99,20 +103,39 @@ export class StoredText implements SourceText {
     const { value, place } = change;
     const origins = this.#origins.ofScalar(change);
     if (origins.length > 0) return this.#textOf(origins, path);
-    if (place !== undefined) {
-      const replacement = this.#spelling.replacing?.(this.#text, place.span, value);
-      if (replacement !== undefined) return replacement;
-      this.#assertUntagged(place, path);
-    } else {
-      // As in `draft.previous = draft.version; draft.version = 2`. Whole numbers are often equal by chance.
-      const text = this.#textOf(this.#origins.overwritten(value), path);
-      if (text !== undefined && Number.isInteger(value)) throw new EditError(unknownOrigin, path);
-      if (text !== undefined) return text;
-    }
-    if (this.#origins.tagged(value).some(({ span }) => span.hasOwnType === true)) {
+    const text = this.#replacement(change, path);
+    const tag = text?.startsWith("!") === true ? text.split(" ", 1)[0] : undefined;
+    if (this.#origins.tagged(value).some(({ span }) => span.hasOwnType === true && span.tag !== tag)) {
       throw new EditError("equals a value that has a tag, so it is unknown whether it needs that tag", path);
     }
-    return undefined;
+    // Each spelling of these means the same.
+    if (value === null || typeof value === "boolean") return text;
+    if (place === undefined && text === undefined && !Number.isInteger(value)) {
+      // As in `draft.previous = draft.version; draft.version = 2`. Whole numbers and switches are often equal by chance.
+      const previous = isSwitchWord(value) ? undefined : this.#textOf(this.#origins.overwritten(value), path);
+      if (previous !== undefined) return previous;
+    }
+    const others = this.#origins.possibleOrigins(change).flatMap((part) => this.#textOf([part], path) ?? []);
+    if (others.every((other) => other === text)) return text;
+    // A whole number in place of a float is right as a float, whether or not it was copied.
+    const isFloat = place !== undefined && /^-?\d+\.\d+$/.test(this.#text.slice(place.span.start, place.span.end));
+    if (isFloat && typeof value === "number" && others.every((other) => other === `${value}.0`)) return others[0];
+    throw new EditError(unknownOrigin, path);
+  }
+
+  /** The text that an assigned scalar takes from the one that it replaces. */
+  #replacement(change: Change, path: Path): string | undefined {
+    const texts = new Set<string | undefined>();
+    for (const { part, isCertain } of this.#predecessors.of(change)) {
+      const text = this.#spelling.replacing?.(this.#text, part.span, change.value);
+      if (text === undefined) this.#assertUntagged(part, path);
+      else if (!isCertain && part.span.hasOwnType === true) {
+        throw new EditError("may replace a value that has a tag, so it is unknown whether it needs that tag", path);
+      }
+      texts.add(text);
+    }
+    if (texts.size > 1) throw new EditError(unknownOrigin, path);
+    return [...texts][0];
   }
 
   #textOf(origins: readonly StoredPart[], path: Path): string | undefined {
@@ -135,8 +158,9 @@ export class StoredText implements SourceText {
       this.#hasIntegerKeys.set(map, hasIntegerKeys);
       if (hasIntegerKeys) return key;
     }
-    const moved = (): StoredPart[] =>
-      this.#origins.ofEntry(key, map.changes.get(key)?.value).filter(({ isRemoved }) => isRemoved);
+    const isOrigin = ({ isRemoved, parent }: StoredPart): boolean =>
+      isRemoved || this.#origins.containedIn(map).some((source) => source === parent);
+    const moved = (): StoredPart[] => this.#origins.ofEntry(key, map.changes.get(key)?.value).filter(isOrigin);
     const texts = new Set((copied.length > 0 ? copied : moved()).map(({ child }) => child.keyText));
     if (texts.size > 1) throw new EditError(unknownOrigin, path);
     return [...texts][0];

@@ -4,6 +4,8 @@ import type { Spelling } from "./spelling.ts";
 /** YAML 1.1 reads these as booleans, and YAML 1.2 as strings. */
 const switchWord = /^(?:on|On|ON|off|Off|OFF|yes|Yes|YES|no|No|NO)$/;
 
+export const isSwitchWord = (value: unknown): boolean => typeof value === "string" && switchWord.test(value);
+
 /** Whether some reader may take this unquoted text for a number, a date, a boolean or null. */
 export function isTypedWord(text: string): boolean {
   return /^(?:[-+]?\.?\d[\w.:+ -]*|[-+]?\.(?:inf|nan)|[yn~=]|on|off|yes|no|true|false|null)$/i.test(text);

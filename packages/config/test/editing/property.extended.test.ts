@@ -21,8 +21,9 @@ function containersOf(value: unknown): Container[] {
 
 function change(random: Seeded, draft: Container, format: Documents, isNew: string): void {
   const container = random.pick(containersOf(draft));
+  // No new number equals a stored float such as 1.0: an edit that also deletes that float is ambiguous.
   const fresh = random.pick<unknown>(
-    format === "properties" ? ["x", "ü: y"] : [5, 2.5, "no", "a # b\nc", [1], { x: { y: "z" } }, [{ x: 1 }]],
+    format === "properties" ? ["x", "ü: y"] : [5, 2.5, "no", "a # b\nc", [7], { x: { y: "z" } }, [{ x: 7 }]],
   );
   if (Array.isArray(container)) {
     const at = Math.floor(random.between(0, container.length + 1));

@@ -7,6 +7,17 @@ const rename: Change = (d) => {
   delete d.a;
 };
 const base = "a: &a\n  num: 1\n  flag: off\n  mode: 0640\n";
+const account = "  host: h\n  port: 1\n  pw: !env A\n  tls: on\n";
+const changedAccount = "  host: h\n  port: 1\n  pw: !env B\n  tls: off\n";
+const users = "- name: b\n  pw: !env B\n- name: a\n  pw: !env A\n";
+
+/** Deletes the key `old`, and assigns the entries to the map `to`. */
+const deleteAndAssign =
+  (entries: object): Change =>
+  (d) => {
+    delete d.old;
+    Object.assign(d.to, entries);
+  };
 
 describe.each(["edit", "update"] as const)("%s()", (op) => {
   const run = (text: string, change: Change, codec: "yaml" | "toml" = "yaml") =>
@@ -79,6 +90,73 @@ describe.each(["edit", "update"] as const)("%s()", (op) => {
       (d) => void (d.a[2] = d.b[2] = "z"),
       'a: {1: x, 2: z}\nb: {"1": x, "2": z}\n',
     ],
+    [
+      "a boolean that equals a deleted one as usual",
+      "old: True\nto: {a: false}\n",
+      deleteAndAssign({ a: true }),
+      "to: {a: true}\n",
+    ],
+    [
+      "a switch that equals a deleted one in place of one",
+      "old: off\nto: {a: on}\n",
+      deleteAndAssign({ a: "off" }),
+      "to: {a: off}\n",
+    ],
+    [
+      "a float that equals a deleted one in place of one",
+      "old: 1.0\nto: {a: 0.5}\n",
+      deleteAndAssign({ a: 1 }),
+      "to: {a: 1.0}\n",
+    ],
+    [
+      "the text of a scalar that moves with its key",
+      "old: 0600\nto: {a: 1}\n",
+      deleteAndAssign({ old: 600 }),
+      "to: {a: 1, old: 0600}\n",
+    ],
+    [
+      "the tag of a string that is replaced in an item",
+      users,
+      (d) => void (d[1].pw = "C"),
+      users.replace("!env A", "!env C"),
+    ],
+    ["the tag of a replaced item", "[!env A, b]\n", (d) => void (d[0] = "C"), "[!env C, b]\n"],
+    [
+      "a new item without the tags of its siblings",
+      users,
+      (d) => void d.push({ name: "z", pw: "x" }),
+      `${users}- name: z\n  pw: x\n`,
+    ],
+    [
+      "the tag and the switch of a renamed and changed map",
+      `a:\n${account}`,
+      (d) => ({ b: { ...d.a, pw: "B", tls: "off" } }),
+      `b:\n${changedAccount}`,
+    ],
+    [
+      "the tag of a string that changes deep in a renamed map",
+      "a:\n  id: 1\n  db:\n    pw: !env A\n",
+      (d) => ({ b: { ...d.a, db: { pw: "B" } } }),
+      "b:\n  id: 1\n  db:\n    pw: !env B\n",
+    ],
+    [
+      "the tag of a moved and changed item",
+      users,
+      (d) => [{ ...d[1], pw: "C" }, d[0]],
+      "- name: a\n  pw: !env C\n- name: b\n  pw: !env B\n",
+    ],
+    [
+      "the text of entries that are copied into a map",
+      "a: {v: 1.10, e: off}\nb: {x: 1}\n",
+      (d) => void Object.assign(d.b, d.a),
+      "a: {v: 1.10, e: off}\nb: {x: 1, v: 1.10, e: off}\n",
+    ],
+    [
+      "the keys of a copy over an empty map",
+      "a:\n  404: x\nb: {}\n",
+      (d) => void (d.b = { ...d.a }),
+      "a:\n  404: x\nb:\n  404: x\n",
+    ],
     ["an emptied map as YAML", "a: 1\n", () => ({}), "---\n{}\n"],
     ["an emptied list as YAML", "# ids\r\n- 1\r\n", () => [], "# ids\r\n---\r\n[]\r\n"],
     ["one document start", "---\na: 1\n", () => ({}), "---\n{}\n"],
@@ -96,6 +174,22 @@ describe.each(["edit", "update"] as const)("%s()", (op) => {
   test.each<[string, string, Change]>([
     ["a number in place of a tagged string", "a: !env A\n", (d) => void (d.a = 5)],
     ["a map in place of a tagged string", "a: !env A\n", (d) => void (d.a = { b: 1 })],
+    ["a number that equals a deleted octal one", "old: 0600\nto: {a: 30}\n", deleteAndAssign({ a: 600 })],
+    ["a string that equals a deleted switch", "old: off\nto: {a: info}\n", deleteAndAssign({ a: "off" })],
+    ["a string that equals a deleted tagged one", "old: !env admin\nrole: viewer\n", () => ({ role: "admin" })],
+    ["a new key that equals a float in a deleted map", "old: {w: 1.0}\nto: {a: b}\n", deleteAndAssign({ n: 1 })],
+    ["another item in place of one with a tag", users, (d) => [d[0], { name: "z", pw: "literal" }]],
+    ["other items in place of a tagged one", "[!env A, b]\n", () => ["x", "z"]],
+    ["a copy of a string over one with another tag", "a: !env A\nb: !file /x\n", (d) => void (d.a = d.b)],
+    ["a copy of a map that changes a tagged string", `a:\n${account}`, (d) => void (d.b = { ...d.a, pw: "B" })],
+    ["a renamed map whose only string had a tag", "a: {pw: !env A}\n", () => ({ b: { pw: "B" } })],
+    [
+      "a copy over a map that differs in one number",
+      "a: {p: 1, v: 1.10}\nb: {p: 1, v: 1.9}\n",
+      (d) => void (d.b = { ...d.a }),
+    ],
+    ["a copy over a list that lacks one number", "a: [3.9, 3.10]\nb: [3.9]\n", (d) => void (d.b = [...d.a])],
+    ["a number that may have moved over another", "a: 1.9\nb: 1.10\n", (d) => ({ a: d.b, b: null })],
     ["a renamed list that has a tag", "a: !join [[x], [z]]\n", rename],
     ["a string that may be a copy of a tagged one", "a: !env A\n", (d) => void (d.b = d.a)],
     ["a copy of one of two maps that differ only in spelling", 'a: {x: off}\nb: {x: "off"}\n', (d) => void (d.c = d.a)],
