@@ -153,6 +153,37 @@ describe.skipIf(missing("Spring Cloud Zookeeper") !== undefined)("Spring Cloud Z
       await eventually(async () => expect(await fourCalls(tuned, "orders")).toEqual(["a", "a", "b", "b"]));
     });
 
+    test.for([{ name: { en: "Orders" } }, { id: [7] }])(
+      "DiscoveryClient fails for a whole service with the payload %j, which register() rejects",
+      async (fields) => {
+        const name = `unreadable-${Object.keys(fields).join()}`;
+        const { instance } = await registry.register({
+          name,
+          id: "a",
+          address,
+          port: 1,
+          payload: { id: 7, name: true },
+        });
+        expect(await defaults.call("instances", name)).toHaveProperty("a");
+        const entry = JSON.parse(Buffer.from((await client.get(instance.path)).data ?? []).toString());
+        const other = { ...entry, id: "b", payload: { ...entry.payload, ...fields } };
+        await client.create(`${basePath}/${name}/b`, JSON.stringify(other));
+        await expect(defaults.call("instances", name)).rejects.toThrow("UndeclaredThrowableException");
+        await expect(registry.register({ name, address, payload: fields })).rejects.toMatchObject({
+          code: "INVALID_ARGUMENT",
+        });
+      },
+    );
+
+    test("the default load balancer returns to an instance that is enabled with its drained payload", async () => {
+      const { registration } = await startNode("returning", "a");
+      await startNode("returning", "b");
+      await registration.update({ enabled: false });
+      await using service = await registry.discover<object>("returning");
+      await registration.update({ ...service.instances.find(({ id }) => id === "a"), enabled: true });
+      expect(await fourCalls(tuned, "returning")).toEqual(["a", "a", "b", "b"]);
+    });
+
     test("a custom ServiceInstanceListSupplier follows zones and weights, and ignores a drain", async () => {
       const { registration } = await startNode("zoned", "heavy", { zone: "eu", weight: 3 });
       await startNode("zoned", "light", { zone: "eu", weight: 1 });

@@ -1,29 +1,44 @@
 // oxlint-disable-next-line no-restricted-imports -- only parses addresses, opens no socket
 import { isIPv6 } from "node:net";
 import { networkInterfaces } from "node:os";
-import type { Client } from "@quorate/core";
+import { type Client, InvalidArgumentError } from "@quorate/core";
+import { invalidArgument } from "@quorate/core/internal";
+import type { ErrorContext } from "@quorate/core/recipe";
 
 const mapped = /^::ffff:(?=\d+\.)/i;
-const loopback = /^(?:127\.|::1$)/;
+const loopback = /^(?:(?:::ffff:)?127(?:\.\d+){1,3}|[0:]*:0*1|(?:.+\.)?localhost\.?)$/i;
+/** Matches `0.0.0.0` and `::`, which `server.address()` returns by default, in each of their spellings. */
+const wildcard = /^(?:::ffff:)?0+(?:\.0+){0,3}$|^[0:]*::[0:]*$|^0+(?::0+){7}$|^::ffff:0+:0+$/i;
 
 /**
  * The default address to register: that of the interface that reaches the ensemble. If the driver does not report it,
- * this is the first non-loopback address, as in Curator. A tunnel, a proxy or a local server can make the result a
- * loopback address. That only logs a warning, because only the application knows where it listens.
+ * this is the first non-loopback address, as in Curator. If all servers are local, a loopback address only logs a
+ * warning, because the callers may be local too.
  *
- * @param previous the last result, which stays unless the driver reports another address
+ * @param previous the last result, which stays unless the driver reports another address that is not loopback
+ * @throws InvalidArgumentError if the first result would be loopback although a server is on another host
  */
-export function localAddress({ localAddress: towardsServer, logger }: Client, previous?: string): string {
-  if (previous !== undefined && (towardsServer === undefined || towardsServer.replace(mapped, "") === previous)) {
-    return previous;
-  }
+export function localAddress(client: Client, previous?: string): string {
+  const towardsServer = client.localAddress?.replace(mapped, "");
+  if (towardsServer !== undefined && !loopback.test(towardsServer)) return towardsServer;
+  if (previous !== undefined) return previous;
   const external = externalAddress();
-  const address = towardsServer?.replace(mapped, "") ?? external ?? "127.0.0.1";
-  if (loopback.test(address)) {
-    const other = external === undefined ? "" : `, such as ${external}`;
-    logger.warn(`registering ${address}, which other machines cannot reach: set the "address" option${other}`);
+  const address = towardsServer ?? external ?? "127.0.0.1";
+  if (!loopback.test(address)) return address;
+  const other = external === undefined ? "" : `, such as ${external}`;
+  const problem = `${address}, which other machines cannot reach: set the "address" option${other}`;
+  if (!client.servers.every(isLocalServer)) {
+    const message = `the ensemble has a server on another host, but the default address is ${problem}`;
+    throw new InvalidArgumentError(message, { op: "register" });
   }
+  client.logger.warn(`registering ${problem}`);
   return address;
+}
+
+/** A connection to a wildcard address also stays on this machine. */
+function isLocalServer(hostAndPort: string): boolean {
+  const host = withoutBrackets(hostAndPort.replace(/:\d+$/, ""));
+  return loopback.test(host) || wildcard.test(host);
 }
 
 function externalAddress(): string | undefined {
@@ -33,18 +48,22 @@ function externalAddress(): string | undefined {
   return (external.find((info) => info?.family === "IPv4") ?? external[0])?.address;
 }
 
-/** Matches `0.0.0.0` and `::`, which `server.address()` returns by default. */
-const wildcard = /^(?:::ffff:)?0\.0\.0\.0$|^[0:]*::[0:]*$|^0+(?::0+){7}$/i;
-
-/** Only warns, because callers with their own conventions, or a `uriSpec`, can give such an address a meaning. */
-export function warnIfUnusable({ logger }: Client, name: string, address = ""): void {
-  const bare = address.replace(/^\[(.*:.*)\]$/, "$1");
+/** @throws InvalidArgumentError unless `address` is a host name or an IP address, and not a wildcard */
+export function checkAddress(address: unknown, context: ErrorContext): void {
+  if (typeof address !== "string" || address === "") {
+    throw invalidArgument("address", "a host name or IP address", address, context);
+  }
+  const bare = withoutBrackets(address);
   const isHost = isIPv6(bare) || /^[\p{L}\p{M}\p{N}._-]+$/u.test(address);
   if (isHost && !wildcard.test(bare)) return;
   // A URL can have a password, or a token in its path or query.
-  const shown = /[@?#]|[^:/]\/./.test(address) ? "an address (redacted)" : `the address ${JSON.stringify(address)}`;
-  const advice = isHost
-    ? 'which other machines cannot reach: omit the "address" option'
-    : "which is not a host name or IP address: remove any scheme, port, quotes and spaces";
-  logger.warn(`registering ${name} with ${shown}, ${advice}`);
+  const shown = /[@?#]|[^:/]\/./.test(address) ? "a string (redacted)" : JSON.stringify(address);
+  const message = isHost
+    ? `address must not be a wildcard, which other machines cannot reach, got ${shown}: omit the "address" option`
+    : `address must be a host name or IP address, got ${shown}: remove any scheme, port, quotes and spaces`;
+  throw new InvalidArgumentError(message, context);
+}
+
+function withoutBrackets(host: string): string {
+  return host.replace(/^\[(.*:.*)\]$/, "$1");
 }

@@ -27,6 +27,8 @@ const wildcards = [
   "0000:0000:0000:0000:0000:0000:0000:0000",
   "0:0:0:0:0:0:0:0",
   "::ffff:0.0.0.0",
+  "::ffff:0:0",
+  "0",
 ];
 const malformed = [
   "a.test:80",
@@ -56,48 +58,49 @@ const usable = [
   "fe80::1%eth0",
 ];
 
+const provider = { name: "com.example.Api", port: 1, protocol: "tri", application: "app" };
+
+function invalid(text: string) {
+  return { code: "INVALID_ARGUMENT", message: expect.stringContaining(text) };
+}
+
 test.for([
-  ...wildcards.map((address) => [address, "other machines cannot reach"] as const),
-  ...malformed.map((address) => [address, "not a host name or IP address"] as const),
-])("register() and update() store the address %j, and warn once each", ([address, reason]) =>
-  withClient(async (client, warnings) => {
-    const registration = await new ServiceRegistry(client).register({ name: "orders", address, port: 80 });
-    await registration.update({ ...registration.instance, enabled: false });
-    expect(warnings).toEqual([expect.stringContaining(reason)]);
-    expect(warnings[0]).toContain(JSON.stringify(address));
-    await registration.update({ address: "b.test" });
-    await registration.update({ address });
-    expect(warnings).toHaveLength(2);
-    const { data } = await client.get(registration.instance.path);
-    expect(JSON.parse(Buffer.from(data ?? []).toString())).toMatchObject({ address });
+  ...wildcards.map((address) => [address, 'omit the "address" option'] as const),
+  ...malformed.map((address) => [address, "remove any scheme, port, quotes and spaces"] as const),
+])("register() and update() reject the address %j, and write nothing", ([address, advice]) =>
+  withClient(async (client) => {
+    const registry = new ServiceRegistry(client);
+    await expect(registry.register({ name: "orders", address })).rejects.toMatchObject(invalid(advice));
+    await expect(new DubboRegistry(client).register({ ...provider, address })).rejects.toMatchObject(invalid(advice));
+    expect(await client.children("/")).toEqual(["zookeeper"]);
+
+    const registration = await registry.register({ name: "orders", address: "b.test" });
+    await expect(registration.update({ address })).rejects.toMatchObject(invalid(advice));
+    expect(registration.instance.address).toBe("b.test");
+    expect(await client.exists(registration.instance.path)).toMatchObject({ version: 0 });
   }),
 );
 
-test.for(usable)("register() does not warn of the address %j", (address) =>
+test.for(usable)("register() accepts the address %j", (address) =>
   withClient(async (client, warnings) => {
-    await new ServiceRegistry(client).register({ name: "orders", address, port: 80 });
-    expect(warnings).toEqual([]);
+    const { instance } = await new ServiceRegistry(client).register({ name: "orders", address, port: 80 });
+    expect([instance.address, warnings]).toEqual([address, []]);
   }),
 );
 
 test.for(["http://me:secret@a.test", "http://a.test/?token=secret", "http://a.test/hooks/secret"])(
-  "the warning of %s has no secret",
+  "the error for the address %s has no secret",
   (address) =>
-    withClient(async (client, warnings) => {
-      await new ServiceRegistry(client).register({ name: "orders", address, port: 80 });
-      expect(warnings).toEqual([expect.not.stringContaining("secret")]);
+    withClient(async (client) => {
+      const error = { message: expect.not.stringContaining("secret") };
+      await expect(new ServiceRegistry(client).register({ name: "orders", address })).rejects.toMatchObject(error);
+      await expect(new DubboRegistry(client).register({ ...provider, address })).rejects.toMatchObject(error);
     }),
 );
 
-test("Dubbo's register() warns of a wildcard", () =>
-  withClient(async (client, warnings) => {
-    const provider = { name: "com.example.Api", address: "0.0.0.0", port: 1, protocol: "tri", application: "app" };
-    await new DubboRegistry(client).register(provider);
-    expect(warnings).toEqual([expect.stringContaining("other machines cannot reach")]);
-  }));
-
 describe("the default address", () => {
   const orders = { name: "orders", port: 80 };
+  const localServers = ["localhost:2181", "127.0.0.2:2181", "[::1]:2181", "0.0.0.0:2181", "zk.localhost:2181"];
 
   /** Replaces the machine's interfaces with the loopback interface and one that has these addresses. */
   function stubInterfaces(addresses: readonly string[]): void {
@@ -123,6 +126,7 @@ describe("the default address", () => {
     stubInterfaces(external);
     return withClient(async (client, warnings) => {
       vi.spyOn(client, "localAddress", "get").mockReturnValue(reported);
+      vi.spyOn(client, "servers", "get").mockReturnValue(localServers);
       const { instance } = await new ServiceRegistry(client).register(orders);
       expect(instance.address).toBe(expected);
       expect(warnings).toEqual(warning === undefined ? [] : [expect.stringMatching(warning)]);
@@ -134,6 +138,7 @@ describe("the default address", () => {
     (reported) =>
       withClient(async (client, warnings, world) => {
         const local = vi.spyOn(client, "localAddress", "get").mockReturnValue("127.0.0.2");
+        vi.spyOn(client, "servers", "get").mockReturnValue(localServers);
         const registration = await new ServiceRegistry(client).register(orders);
         local.mockReturnValue(reported);
         await client.delete(registration.instance.path);
@@ -141,6 +146,31 @@ describe("the default address", () => {
         expect([registration.isPresent, registration.instance.address]).toEqual([true, "127.0.0.2"]);
         expect(warnings).toHaveLength(1);
       }),
+  );
+
+  test.for(["zk2:2181", "192.0.2.2:2181", "[2001:db8::1]:2181", "127.example.org:2181"])(
+    "is rejected if it is loopback and the ensemble includes %s",
+    (server) =>
+      withClient(async (client) => {
+        vi.spyOn(client, "localAddress", "get").mockReturnValue("127.0.0.1");
+        vi.spyOn(client, "servers", "get").mockReturnValue(["127.0.0.1:2181", server]);
+        const error = invalid('set the "address" option');
+        await expect(new ServiceRegistry(client).register(orders)).rejects.toMatchObject(error);
+        await expect(new DubboRegistry(client).register(provider)).rejects.toMatchObject(error);
+        expect(await client.children("/")).toEqual(["zookeeper"]);
+        await new ServiceRegistry(client).register({ ...orders, address: "127.0.0.1" });
+      }),
+  );
+
+  test.for([ServiceRegistry, DubboRegistry])("does not change to loopback in a recreated entry (%#)", (Registry) =>
+    withClient(async (client, _warnings, world) => {
+      const local = vi.spyOn(client, "localAddress", "get").mockReturnValue("192.0.2.1");
+      const registration = await new Registry(client).register(orders);
+      local.mockReturnValue("127.0.0.1");
+      await client.delete(registration.instance.path);
+      await world.run("5s");
+      expect((await new Registry(client).discover("orders")).instances).toMatchObject([{ address: "192.0.2.1" }]);
+    }),
   );
 
   test("does not replace the address of update() in a recreated entry", () =>

@@ -30,6 +30,8 @@ export abstract class Ownership {
    * The flag describes no particular znode: it stays false until the next confirmed create or takeover.
    */
   hasProof = true;
+  /** Set when the keeper has left its znode. It reads no edits after that, so any write may be a newer process's. */
+  hasLeft = false;
   protected readonly creation: Creation;
   protected predecessor: Stat | undefined;
   /** The znode after this keeper's last write, or after the last edit that it has read. */
@@ -129,6 +131,10 @@ export abstract class Ownership {
   yield(): void {
     this.#hasYielded = true;
     this.lostWrite = undefined;
+  }
+
+  isChangedSinceLeft({ czxid, mzxid }: Stat): boolean {
+    return this.hasLeft && (czxid !== this.written?.czxid || mzxid !== this.written.mzxid);
   }
 
   /** Whether a restore from a backup has undone the last write. */
