@@ -85,13 +85,12 @@ describe.skipIf(missing("Apache Dubbo") !== undefined)("Apache Dubbo", () => {
     });
 
     for (const { group, version } of variants) {
-      await using dubbo = new DubboRegistry(client, { basePath, protocol: "tri", group, version });
+      await using dubbo = new DubboRegistry(client, { basePath, group, version });
       const all = await dubbo.discover(greeter, { protocol: "*" });
       await expect.poll(() => new Set(all.instances.map(({ port }) => port))).toEqual(new Set([binary, tri]));
       await using dispatcher = createDispatcher(dubbo);
-      const headers = { "tri-service-group": group, "tri-service-version": version };
       for (let i = 0; i < 5; i++) {
-        expect(await hello(`${greeter}.service`, headers, { dispatcher })).toBe(`${group} ${version}`);
+        expect(await hello(`${greeter}.service`, { dispatcher })).toBe(`${group} ${version}`);
       }
     }
   });
@@ -222,11 +221,11 @@ function untilCalled(consumer: Actor, labels: readonly string[]): Promise<void> 
   return expect.poll(() => consumer.call("call", 40), { interval: 200 }).toEqual(labels);
 }
 
-async function hello(host: string, headers = {}, options = {}): Promise<unknown> {
+async function hello(host: string, options = {}): Promise<unknown> {
   const { body } = await request(`http://${host}/${greeter}/hello`, {
     ...options,
     method: "POST",
-    headers: { "content-type": "application/json", ...headers },
+    headers: { "content-type": "application/json" },
     body: JSON.stringify(["Ada"]),
   });
   return body.json();

@@ -9,7 +9,7 @@ export type { ComposedDispatcher, DispatcherOptions, FetchDispatcher, ServiceDis
  * Creates a dispatcher for undici and the global `fetch`, which routes `http://orders.service/path` to an instance of
  * the service `orders`. It picks an instance for each request and reports the outcome, so that failing instances are
  * temporarily ejected. If there is no instance, the request fails with NoInstanceError. Close the dispatcher when you
- * are done.
+ * are done. Requests for other hosts go to the dispatcher that is global during this call, such as the process's proxy.
  *
  * `https://` uses the instance's `sslPort`, and the instance's `uriSpec` applies if it has one. The certificate must
  * be valid for the URL's host name or for the instance's address. The first request to a service waits for discovery

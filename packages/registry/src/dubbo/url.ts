@@ -1,4 +1,5 @@
 import { nodeName } from "@quorate/core/internal";
+import { withHiddenPath } from "../discovery/secret-names.ts";
 import { InvalidEntryError } from "../errors.ts";
 
 /** The parameters of a Dubbo URL. */
@@ -59,8 +60,6 @@ function splitPair(pair: string): [string, string] {
 /** The error's `path` has the znode's name. The message does not, because a URL may contain a token or a password. */
 export function invalidEntry(path: string, reason: string): InvalidEntryError {
   const directory = path.slice(0, path.lastIndexOf("/"));
-  return new InvalidEntryError(`a znode in ${directory} is not a valid Dubbo entry: ${reason}`, {
-    op: "discover",
-    path,
-  });
+  const message = `a znode in ${directory} is not a valid Dubbo entry: ${reason}`;
+  return withHiddenPath(new InvalidEntryError(message, { op: "discover", path }));
 }

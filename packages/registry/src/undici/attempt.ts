@@ -1,9 +1,12 @@
 import type { Dispatcher } from "undici";
 import { isOwnError } from "../balancing/call-errors.ts";
 import type { CallOutcome } from "../balancing/ejection.ts";
+import type { HttpProfile } from "../discovery/http-profile.ts";
 import { noInstanceError, type Service } from "../discovery/service.ts";
 import type { ServiceInstance } from "../entry/service-instance.ts";
+import { NoInstanceError } from "../errors.ts";
 import { adapted, failRequest } from "./compatibility.ts";
+import { withDefaultHeaders } from "./default-headers.ts";
 import type { Failover } from "./failover.ts";
 import { type Handler, type Observer, observed, type RequestEnd } from "./observed-handler.ts";
 import type { OriginPools, PoolUse } from "./origin-pools.ts";
@@ -15,6 +18,7 @@ import type { ViewHold } from "./service-views.ts";
 export interface DispatcherContext {
   readonly pools: OriginPools;
   readonly serverNames: ServerNames;
+  readonly profile: HttpProfile | undefined;
   isFailure(status: number, service: Service): boolean;
 }
 
@@ -33,8 +37,15 @@ interface RoutedRequest {
 export function startAttempt(routed: RoutedRequest): boolean {
   const instance = routed.failover.pick();
   if (instance !== undefined) return new Attempt(routed, instance).send();
-  rejectRequest(routed, routed.failover.error ?? noInstanceError(routed.service, "dispatch"));
+  rejectRequest(routed, routed.failover.error ?? explainNoInstance(routed));
   return false;
+}
+
+function explainNoInstance({ service, context }: RoutedRequest): Error {
+  const error = noInstanceError(service, "dispatch");
+  const advice = service.instances.length === 0 ? context.profile?.advice : undefined;
+  if (advice === undefined || !(error instanceof NoInstanceError)) return error;
+  return new NoInstanceError(`${error.message}; ${advice}`, { op: error.op, path: error.path });
 }
 
 /** Ends a request that undici does not have. */
@@ -60,6 +71,8 @@ class Attempt implements Observer {
     const observedHandler = observed(handler, this);
     try {
       const direct = { ...request, origin, path: `${basePath}${request.path}` };
+      const defaults = context.profile?.headersOf(this.#instance);
+      if (defaults !== undefined && defaults.length > 0) direct.headers = withDefaultHeaders(request.headers, defaults);
       this.#pool = context.pools.acquire(origin, !isUsedStream(request) && failover.hasOther(origin));
       const sender = adapted(this.#pool.dispatcher, handler);
       const { servername } = request as { readonly servername?: string | null };

@@ -14,6 +14,24 @@ export function adapted(dispatcher: DispatchTarget, handler: Handler): DispatchT
 }
 
 /**
+ * The global dispatcher may belong to the undici 6 in Node.js 22 and earlier, which rejects the handlers of undici 7's
+ * interceptors. An `Agent` of undici 7 converts them. This one only forwards, so it has nothing to close.
+ */
+export function forAnyVersion(dispatcher: Dispatcher, handler: Handler): DispatchTarget {
+  if ("onConnect" in handler || dispatcher instanceof undici.Dispatcher || "Dispatcher1Wrapper" in undici) {
+    return dispatcher;
+  }
+  const forwarder = Object.assign(new undici.Dispatcher(), { dispatch: dispatcher.dispatch.bind(dispatcher) });
+  return new undici.Agent({ factory: () => forwarder });
+}
+
+/**
+ * The property of a `ServiceDispatcher` that has its dispatcher for other hosts. The symbol is registered, so that every
+ * copy of this package has the same one.
+ */
+export const otherHostsKey: unique symbol = Symbol.for("@quorate/registry/other-hosts");
+
+/**
  * The outermost interceptor. Those of undici 8 never call an older handler, so its request would neither abort nor end.
  */
 export const adaptHandlers: Interceptor = (dispatch) => (request, handler) =>
@@ -35,12 +53,13 @@ export interface ComposedDispatcher extends Dispatcher, AsyncDisposable {
 }
 
 /** undici 6 composes into a new object, which forwards only `close()` and `destroy()`. */
-export function disposable(composed: Dispatcher): ComposedDispatcher & FetchDispatcher {
+export function disposable(composed: Dispatcher, otherHosts: Dispatcher): ComposedDispatcher & FetchDispatcher {
   if (Symbol.asyncDispose in composed) return composed as ComposedDispatcher & FetchDispatcher;
   const compose = composed.compose.bind(composed);
   Object.assign(composed, {
     [Symbol.asyncDispose]: () => composed.close(),
-    compose: (...interceptors: Interceptor[] | [Interceptor[]]) => disposable(compose(interceptors.flat())),
+    [otherHostsKey]: otherHosts,
+    compose: (...interceptors: Interceptor[] | [Interceptor[]]) => disposable(compose(interceptors.flat()), otherHosts),
   });
   return composed as ComposedDispatcher & FetchDispatcher;
 }

@@ -1,0 +1,89 @@
+import { EmbeddedServer } from "@quorate/testing";
+import { connect } from "@quorate/core";
+import * as undici from "undici";
+import { Agent, type Dispatcher, getGlobalDispatcher, interceptors, request, setGlobalDispatcher } from "undici";
+import { beforeEach, expect, test } from "vitest";
+import { eventually } from "../../../../test/support/eventually.ts";
+import { HttpBackend } from "../../../../test/support/network/http-backend.ts";
+import { ServiceRegistry } from "../../src/index.ts";
+import { createDispatcher } from "../../src/undici.ts";
+
+let registry: ServiceRegistry;
+let direct: HttpBackend;
+let proxy: HttpBackend;
+let proxyAgent: Dispatcher;
+let otherHost: string;
+
+beforeEach(async () => {
+  const server = await EmbeddedServer.start();
+  const client = await connect(server.connectString, { logger: false });
+  registry = new ServiceRegistry(client);
+  [direct, proxy] = await Promise.all([HttpBackend.listen("direct"), HttpBackend.listen("proxy")]);
+  await registry.register({ name: "orders", address: "127.0.0.1", port: direct.port });
+  otherHost = `http://127.0.0.1:${direct.port}`;
+  const [before, agent, origin] = [getGlobalDispatcher(), new Agent(), `http://127.0.0.1:${proxy.port}`];
+  proxyAgent = agent.compose((dispatch) => (options, handler) => dispatch({ ...options, origin }, handler));
+  setGlobalDispatcher(proxyAgent);
+  return async () => {
+    setGlobalDispatcher(before);
+    await client.close();
+    await Promise.all([agent.destroy(), direct.close(), proxy.close(), server.close()]);
+  };
+});
+
+const get = async (url: string, dispatcher = getGlobalDispatcher()) => (await request(url, { dispatcher })).body.text();
+
+test("the global dispatcher passes other hosts to its predecessor, and calls services directly", async () => {
+  await using dispatcher = createDispatcher(registry);
+  setGlobalDispatcher(dispatcher);
+  expect([await get(otherHost), await get("http://orders.service")]).toEqual(["proxy", "direct"]);
+  expect(await (await fetch(otherHost)).text()).toBe("proxy");
+});
+
+test("the option dispatcher also sends the requests for other hosts", async () => {
+  const agent = new Agent();
+  await using dispatcher = createDispatcher(registry, { dispatcher: agent });
+  expect(await get(otherHost, dispatcher)).toBe("direct");
+  await agent.close();
+});
+
+test.for(["close", "destroy"] as const)("%s() leaves the former global dispatcher open", async (end) => {
+  const dispatcher = createDispatcher(registry);
+  await dispatcher[end]();
+  await expect(get(otherHost, dispatcher)).rejects.toMatchObject({ code: "UND_ERR_DESTROYED" });
+  expect(await get(otherHost, proxyAgent)).toBe("proxy");
+});
+
+test("close() waits for a request to another host", async () => {
+  const dispatcher = createDispatcher(registry);
+  const events: string[] = [];
+  const response = get(`${otherHost}/hang`, dispatcher);
+  const hanging = await eventually(() => proxy.hanging[0]);
+  const closing = dispatcher.close().then(() => events.push("closed"));
+  await get(otherHost, proxyAgent);
+  events.push("responded");
+  hanging.end();
+  await Promise.all([response, closing]);
+  expect(events).toEqual(["responded", "closed"]);
+});
+
+test.for(["plain", "composed"])("createDispatcher() looks through a closed %s dispatcher of Quorate", async (kind) => {
+  const former = createDispatcher(registry);
+  setGlobalDispatcher(kind === "plain" ? former : former.compose(interceptors.retry()).compose(interceptors.dump()));
+  await former.close();
+  await using dispatcher = createDispatcher(registry);
+  expect(await get(otherHost, dispatcher)).toBe("proxy");
+});
+
+// The undici that Node.js 20 and 22 include sets the global dispatcher if it loads first.
+test.skipIf("Dispatcher1Wrapper" in undici)("an interceptor reaches a global dispatcher of undici 6", async () => {
+  const legacy: Pick<Dispatcher, "dispatch"> = {
+    dispatch(options, handler) {
+      if (!("onConnect" in handler)) throw new Error("invalid onConnect method");
+      return proxyAgent.dispatch(options, handler);
+    },
+  };
+  setGlobalDispatcher(legacy as Dispatcher);
+  await using dispatcher = createDispatcher(registry).compose(interceptors.retry());
+  expect(await get(otherHost, dispatcher)).toBe("proxy");
+});
