@@ -19,4 +19,6 @@ export interface Layout<Payload> {
   decode(node: CachedNode): ServiceInstance<Payload> | undefined;
   /** Whether an instance may return under another path, so that only its id identifies it. Default false. */
   readonly isKeyedById?: boolean;
+  /** Whether the name of a znode may contain a password, so that logs must omit it. Default false. */
+  readonly hasSecretNames?: boolean;
 }

@@ -1,8 +1,8 @@
 import type { InvalidEntryError } from "../errors.ts";
 
-/** Names an entry in a log line or a message. If the znode's name may contain a secret, names only its directory. */
-export function describeEntry(path: string, hasSecretName: boolean | undefined, noun = "the entry"): string {
-  return hasSecretName === true ? `${noun} in ${path.slice(0, path.lastIndexOf("/"))}` : `${noun} ${path}`;
+/** Follows the word "entry" in a log line. If the znode's name may contain a secret, names only its directory. */
+export function describeEntry(path: string, hasSecretName: boolean): string {
+  return hasSecretName ? `in ${path.slice(0, path.lastIndexOf("/"))}` : path;
 }
 
 /** Loggers print an error's enumerable properties. */

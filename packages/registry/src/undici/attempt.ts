@@ -44,7 +44,7 @@ export function startAttempt(routed: RoutedRequest): boolean {
 function explainNoInstance({ service, context }: RoutedRequest): Error {
   const error = noInstanceError(service, "dispatch");
   const advice = service.instances.length === 0 ? context.profile?.advice : undefined;
-  if (advice === undefined || !(error instanceof NoInstanceError)) return error;
+  if (advice === undefined) return error;
   return new NoInstanceError(`${error.message}; ${advice}`, { op: error.op, path: error.path });
 }
 

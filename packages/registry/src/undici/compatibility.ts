@@ -17,7 +17,7 @@ export function adapted(dispatcher: DispatchTarget, handler: Handler): DispatchT
  * The global dispatcher may belong to the undici 6 in Node.js 22 and earlier, which rejects the handlers of undici 7's
  * interceptors. An `Agent` of undici 7 converts them. This one only forwards, so it has nothing to close.
  */
-export function forAnyVersion(dispatcher: Dispatcher, handler: Handler): DispatchTarget {
+export function forAnyVersion(dispatcher: DispatchTarget, handler: Handler): DispatchTarget {
   if ("onConnect" in handler || dispatcher instanceof undici.Dispatcher || "Dispatcher1Wrapper" in undici) {
     return dispatcher;
   }
@@ -53,13 +53,13 @@ export interface ComposedDispatcher extends Dispatcher, AsyncDisposable {
 }
 
 /** undici 6 composes into a new object, which forwards only `close()` and `destroy()`. */
-export function disposable(composed: Dispatcher, otherHosts: Dispatcher): ComposedDispatcher & FetchDispatcher {
+export function disposable(composed: Dispatcher, source: Dispatcher): ComposedDispatcher & FetchDispatcher {
   if (Symbol.asyncDispose in composed) return composed as ComposedDispatcher & FetchDispatcher;
   const compose = composed.compose.bind(composed);
   Object.assign(composed, {
     [Symbol.asyncDispose]: () => composed.close(),
-    [otherHostsKey]: otherHosts,
-    compose: (...interceptors: Interceptor[] | [Interceptor[]]) => disposable(compose(interceptors.flat()), otherHosts),
+    [otherHostsKey]: Reflect.get(source, otherHostsKey) as unknown,
+    compose: (...interceptors: Interceptor[] | [Interceptor[]]) => disposable(compose(interceptors.flat()), source),
   });
   return composed as ComposedDispatcher & FetchDispatcher;
 }

@@ -27,6 +27,7 @@ export function withDefaultHeaders(
 }
 
 function pairsOf(headers: RequestHeaders): (readonly [unknown, unknown])[] {
-  if (Array.isArray(headers)) return headers.flatMap((name, i) => (i % 2 === 0 ? [[name, headers[i + 1]] as const] : []));
+  if (Array.isArray(headers))
+    return headers.flatMap((name, i) => (i % 2 === 0 ? [[name, headers[i + 1]] as const] : []));
   return Symbol.iterator in headers ? [...(headers as Iterable<[string, string]>)] : Object.entries(headers);
 }

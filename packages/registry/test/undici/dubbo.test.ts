@@ -86,7 +86,10 @@ test("a second attempt sends the version of its own provider, and not that of th
   await provide({ port: dead.port, group: "blue", version: "1" });
   await provide({ version: "2" });
   const strategy = (instances: readonly { port: number | undefined }[]) =>
-    Math.max(0, instances.findIndex((each) => each.port !== port));
+    Math.max(
+      0,
+      instances.findIndex((each) => each.port !== port),
+    );
   await dead.close();
   await using dispatcher = createDispatcher(new DubboRegistry(client, { group: "*", version: "*" }), { strategy });
   expect(await get(dispatcher, {})).toBe("|2|");

@@ -1,5 +1,5 @@
-import { EmbeddedServer } from "@quorate/testing";
 import { connect } from "@quorate/core";
+import { EmbeddedServer } from "@quorate/testing";
 import * as undici from "undici";
 import { Agent, type Dispatcher, getGlobalDispatcher, interceptors, request, setGlobalDispatcher } from "undici";
 import { beforeEach, expect, test } from "vitest";

@@ -162,10 +162,10 @@ describe("the dispatcher's pools", () => {
     expect(await outcome).toBe("UND_ERR_DESTROYED");
   });
 
-  test("close for a host that is not a service, after its last connection or a failure to connect", async () => {
+  test("close after their last connection or a failure to connect", async () => {
     const close = vi.spyOn(Agent.prototype, "close");
     const closedAgents = (): number => new Set(close.mock.contexts).size;
-    const url = `http://127.0.0.1:${backend.port}/`;
+    const url = "http://orders.service/";
     await (await request(url, { dispatcher })).body.text();
     expect(closedAgents()).toBe(0);
     await backend.close();
