@@ -35,7 +35,6 @@ const reads: Use[] = [
   ["ConfigWatcher.version", "config /flags", ({ watcher }) => watcher.version],
   ["ConfigTree.value", "config /flags", ({ tree }) => tree.value],
   ["ConfigTree.version", "config /flags", ({ tree }) => tree.version],
-  ["Service.run()", "service /services/orders", ({ service }) => service.run(() => {})],
   ["Service.instances", "service /services/orders", ({ service }) => service.instances],
   ["ServiceNames.names", "service list /services", ({ list }) => list.names],
 ];
@@ -66,6 +65,28 @@ test.for(subscriptions)("%s warns once, immediately after close()", async ([, su
     await use(views);
   });
   expect(warnings).toEqual([closed(subject)]);
+});
+
+test("pick(), run() and resolve() serve for a minute after close(), and then throw CLOSED", async () => {
+  const warnings = await warningsOf(async ({ service, close }, world) => {
+    await close();
+    await world.run("58s");
+    expect(service.pick()).toBeDefined();
+    await world.run("3s");
+    expect(() => service.pick()).toThrow("await using");
+    expect(() => service.resolve()).toThrow("await using");
+    await expect(service.run(() => {})).rejects.toMatchObject({ code: "CLOSED" });
+  });
+  expect(warnings).toEqual([]);
+});
+
+test.for(["drain", "close"] as const)("a closed service view keeps serving after client.%s()", async (end) => {
+  await warningsOf(async ({ client, service, close }, world) => {
+    await close();
+    await client[end]();
+    await world.run("61s");
+    expect(service.pick()).toBeDefined();
+  });
 });
 
 test("a watcher and a service view warn if they are read a minute after their client has closed", async () => {

@@ -20,12 +20,18 @@ export class ClosedUseWarner {
     this.#closed ??= { client, subject, closedAt: timers.performance.now() };
   }
 
+  /** Whether the view closed too long ago for a use to belong to a shutdown. Never true after `drain()`. */
+  get isLate(): boolean {
+    if (this.#closed === undefined || drainOf(this.#closed.client).signal.aborted) return false;
+    return timers.performance.now() - this.#closed.closedAt >= graceMs;
+  }
+
   /** Does not read the clock while the view is open. */
   used(use: "read" | "subscribe"): void {
     if (this.#closed === undefined || this.#hasWarned || drainOf(this.#closed.client).signal.aborted) return;
     const { client, subject, closedAt } = this.#closed;
     const isStartUp = use === "subscribe" && closedAt - this.#openedAt < graceMs && peekState(client) !== "closed";
-    if (!isStartUp && timers.performance.now() - closedAt < graceMs) return;
+    if (!isStartUp && !this.isLate) return;
     this.#hasWarned = true;
     client.logger.warn(`${subject} is closed and no longer updates, but is still used; has an "await using" ended?`);
   }

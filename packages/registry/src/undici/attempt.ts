@@ -35,7 +35,14 @@ interface RoutedRequest {
 
 /** Sends the request to the next instance, or rejects it if none is left. Returns the result for `dispatch()`. */
 export function startAttempt(routed: RoutedRequest): boolean {
-  const instance = routed.failover.pick();
+  let instance: ServiceInstance | undefined;
+  try {
+    instance = routed.failover.pick();
+  } catch (error) {
+    // The view has been closed with its registry.
+    rejectRequest(routed, error as Error);
+    return false;
+  }
   if (instance !== undefined) return new Attempt(routed, instance).send();
   rejectRequest(routed, routed.failover.error ?? explainNoInstance(routed));
   return false;

@@ -195,8 +195,23 @@ describe.each([4, 100])("pick() with weighted() and %i instances", (count) => {
     expect(pick(({ id }) => id !== "0")).toBeUndefined();
   });
 
-  it("skips an ejected instance if all weights are 0", () => {
-    expect(picksOf([])({ zone: "a" })).toEqual(["1"]);
+  it("returns undefined if all weights are 0", () => {
+    for (const filter of [undefined, { zone: "a" }, () => true]) expect(picksOf([])(filter)).toEqual([undefined]);
+  });
+
+  it("moves to another instance without a failed pick when the only positive weight moves", () => {
+    for (const ejected of [0, 1]) {
+      let active = "instance-1";
+      const pick = pickerOf(
+        weighted(({ id }) => Number(id === active)),
+        instances(count),
+        ejected,
+      );
+      for (let step = 1; step < count; step++) {
+        active = `instance-${count - step}`;
+        expect(pick()).toBeDefined();
+      }
+    }
   });
 
   it("picks an instance only while its changing weight is positive", () => {

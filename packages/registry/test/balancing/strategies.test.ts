@@ -97,15 +97,20 @@ describe("weighted", () => {
     expect(three! / one!).toBeLessThan(3.5);
   });
 
-  it("picks uniformly if all weights are 0", () => {
+  it("picks none if all weights are 0", () => {
+    expect(weighted(() => 0)(instances(3), contextOf())).toBe(-1);
+  });
+
+  it("picks uniformly among the unknown weights if none is positive", () => {
     const context = contextOf();
-    for (const count of counts(
-      weighted(() => 0),
-      instances(3),
+    const [zero, ...unknown] = counts(
+      weighted(({ id }) => (id === "instance-0" ? 0 : undefined)),
+      instances(4),
       3_000,
       () => context,
-    ))
-      expect(count).toBeGreaterThan(850);
+    );
+    expect(zero).toBe(0);
+    for (const count of unknown) expect(count).toBeGreaterThan(850);
   });
 
   it("never picks a zero-weight instance while another has a weight", () => {
@@ -118,8 +123,8 @@ describe("weighted", () => {
             some.map((payload, index) => instance(`${index}`, { payload })),
             contextOf({ random: { ...seeded(1), float: () => float } }),
           );
-          expect(some[chosen]).toBeDefined();
           if (some.some((weight) => weight > 0)) expect(some[chosen]).toBeGreaterThan(0);
+          else expect(chosen).toBe(-1);
         },
       ),
     );

@@ -4,7 +4,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { testLogger } from "../../../../test/support/logger.ts";
 import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
-import { InvalidEntryError, type Service, ServiceRegistry } from "../../src/index.ts";
+import { InvalidEntryError, type Service, ServiceRegistry, weighted } from "../../src/index.ts";
 import { createDispatcher } from "../../src/undici.ts";
 
 const path = "/services/orders";
@@ -12,7 +12,7 @@ const invalid = 5 as never;
 
 test.for<[string, string, (registry: ServiceRegistry, orders: Service) => unknown]>([
   ["discover", "strategy", (registry) => registry.discover("orders", { strategy: invalid })],
-  ["discover", "filter.zone", (registry) => registry.discover("orders", { filter: { zone: invalid } })],
+  ["discover", "filter.zone", (registry) => registry.discover("orders", { filter: { zone: {} as never } })],
   ["discover", "keepLastMs", (registry) => registry.discover("orders", { keepLastMs: -1 })],
   ["discover", "signal", (registry) => registry.discover("orders", { signal: invalid })],
   ["pick", "options", (_, orders) => orders.pick(invalid)],
@@ -77,11 +77,13 @@ test("discover() logs only a warning with the error of an invalid entry if there
   expect(logger.error).not.toHaveBeenCalled();
 });
 
-test("discover() warns of an ineffective filter once for each service", async () => {
+test("discover() warns of an unknown weight once for each service", async () => {
   const { open, warnings } = await zookeeperForTest();
   await using registry = new ServiceRegistry(await open());
-  for (const name of ["orders", "stock", "orders", "stock"])
-    await registry.discover(name, { filter: { zone: [invalid] } });
+  for (const name of ["orders", "stock", "orders", "stock"]) {
+    await registry.register({ name, address: "10.0.0.1", port: 80 });
+    (await registry.discover(name, { strategy: weighted(() => undefined) })).pick();
+  }
   expect(warnings).toEqual([expect.stringContaining(path), expect.stringContaining("/services/stock")]);
 });
 

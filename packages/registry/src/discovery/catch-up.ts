@@ -1,0 +1,39 @@
+import type { ChildrenCache, Client } from "@quorate/core";
+import { linkSignals, peekState, timers } from "@quorate/core/internal";
+
+/** The cache of a service that changes constantly may never settle. By then it has read the earlier changes. */
+const maxWaitMs = 2_000;
+
+/**
+ * Waits until a cache has read the changes that it was notified of, which include the client's completed writes.
+ * Resolves early if the client is not connected or the signal aborts, so that a known service opens during an outage.
+ */
+export async function catchUp(cache: ChildrenCache, client: Client, signal: AbortSignal | undefined): Promise<void> {
+  if (peekState(client) !== "connected" || client.readOnly) return;
+  const stop = new AbortController();
+  const removeListener = linkSignals(stop, signal);
+  const timer = timers.setTimeout(() => stop.abort(), maxWaitMs);
+  try {
+    await Promise.race([settled(cache, stop.signal), disconnected(client, stop.signal)]);
+  } finally {
+    stop.abort();
+    timers.clearTimeout(timer);
+    removeListener();
+  }
+}
+
+async function settled(cache: ChildrenCache, signal: AbortSignal): Promise<void> {
+  const startedAt = timers.performance.now();
+  while (!signal.aborted) {
+    await cache.settled();
+    // One-shot watches first have to find out which entries changed.
+    const step = cache.nextWatchRead() ?? cache.nextThrottledListing(startedAt);
+    if (step === undefined) return;
+    await step;
+  }
+}
+
+/** Also resolves when the signal aborts. */
+async function disconnected(client: Client, signal: AbortSignal): Promise<void> {
+  for await (const state of client.states({ signal })) if (state !== "connected") return;
+}
