@@ -1,3 +1,4 @@
+import { setEnabled } from "@quorate/inspector/parts";
 import { type Service, type ServiceChange, type ServiceInstance, ServiceRegistry } from "@quorate/registry";
 import { expect, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
@@ -54,6 +55,24 @@ describePeer("Apache Curator", (server) => {
     await eventually(() => orders.instances.length === 0);
     expect(words.slice(-2).map((word) => word.split(" ")[0])).toEqual(["added", "removed"]);
     await a.call("discovery.close", basePath);
+  });
+
+  test("ServiceDiscovery and its cache find a service whose directory has a drain record", async () => {
+    const { b } = curator;
+    const basePath = `${await ownPath(server.client)}/services`;
+    await using registry = new ServiceRegistry(server.client, { basePath });
+    const details = { name: "orders", port: 1, payload: "red", uriSpec: "{scheme}://{address}:{port}" };
+    const { path } = (await registry.register({ ...details, id: "one", address: "h1" })).instance;
+    await setEnabled(server.client, path, false, {}, {});
+    expect((await server.client.get(`${basePath}/orders`)).stat.dataLength).toBeGreaterThan(0);
+    await b.call("discovery.start", basePath);
+    await b.call("services.start", basePath, "orders");
+    await setEnabled(server.client, path, true, {}, {});
+    await registry.register({ ...details, id: "two", address: "h2" });
+    const both = ["one http://h1:1 red", "two http://h2:1 red"];
+    await eventually(async () => expect(await b.call("services.instances", basePath)).toEqual(both));
+    expect(await b.call("discovery.names", basePath)).toEqual(["orders"]);
+    await b.call("discovery.close", basePath);
   });
 
   test("ServiceDiscovery and its cache see a ServiceRegistry instance register, update and unregister", async () => {

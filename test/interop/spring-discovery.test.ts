@@ -7,6 +7,7 @@ import { hostname, tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { type Client, connect, type ShutdownOptions } from "@quorate/core";
+import { setEnabled } from "@quorate/inspector/parts";
 import { ServiceRegistry, weighted } from "@quorate/registry";
 import { createDispatcher } from "@quorate/registry/undici";
 import { Agent, type Dispatcher, request } from "undici";
@@ -182,6 +183,16 @@ describe.skipIf(missing("Spring Cloud Zookeeper") !== undefined)("Spring Cloud Z
       await using service = await registry.discover<object>("returning");
       await registration.update({ ...service.instances.find(({ id }) => id === "a"), enabled: true });
       expect(await fourCalls(tuned, "returning")).toEqual(["a", "a", "b", "b"]);
+    });
+
+    test("the default load balancer finds a service whose directory has a drain record", async () => {
+      const { registration } = await startNode("recorded", "a");
+      await startNode("recorded", "b");
+      await setEnabled(client, registration.instance.path, false, {}, {});
+      expect((await client.get(`${basePath}/recorded`)).stat.dataLength).toBeGreaterThan(0);
+      expect(await fourCalls(tuned, "recorded")).toEqual(["b", "b", "b", "b"]);
+      await setEnabled(client, registration.instance.path, true, {}, {});
+      await eventually(async () => expect(await fourCalls(tuned, "recorded")).toEqual(["a", "a", "b", "b"]));
     });
 
     test("a custom ServiceInstanceListSupplier follows zones and weights, and ignores a drain", async () => {

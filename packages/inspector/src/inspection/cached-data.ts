@@ -4,6 +4,7 @@ import { ignoreError, isRevokedHolder, nodeName } from "@quorate/core/internal";
 import { barrierMarker } from "./layouts/barrier.ts";
 import { cachedDeadLetterData } from "./layouts/dead-letters.ts";
 import { shortenedEntry } from "./layouts/service.ts";
+import { drainRecordStart, startsLikeDrainRecord } from "./layouts/vacant.ts";
 
 /** A schedule with a history of up to 1,000 runs and their errors. */
 const maxScheduleBytes = 512 * 1024;
@@ -23,6 +24,7 @@ export function cachedData({ path, data, stat }: CachedNode): Uint8Array | null 
   const deadLetter = data === null ? undefined : cachedDeadLetterData(path, data);
   if (deadLetter !== undefined) return deadLetter;
   if (data === null || data.length > maxScheduleBytes) return null;
+  if (startsLikeDrainRecord(data)) return Buffer.from(drainRecordStart);
   if (isProclamation(data)) return data.slice(0, maxProclamationBytes);
   if (nodeName(path) === "state" && has(data, "settledUntil")) return data;
   if (nodeName(path) === "control" && has(data, '{"pauses":')) return data;

@@ -118,9 +118,9 @@ function Dialog({ about }: { readonly about: Confirmation }): JSX.Element {
     isBusy.value = true;
     failure.value = undefined;
     try {
-      await server.change(change);
+      const { warning } = await server.change(change);
       dialog.current?.close();
-      notice.value = outcome;
+      notice.value = warning === undefined ? outcome : `${outcome} Warning: ${warning}.`;
       done?.();
     } catch (error) {
       failure.value = error as Error;

@@ -1,4 +1,4 @@
-import type { Change, ConfigVersion, ErrorBody, SearchResult, TreePage, ZnodeView } from "../view.ts";
+import type { Change, ChangeWarning, ConfigVersion, ErrorBody, SearchResult, TreePage, ZnodeView } from "../view.ts";
 
 interface Failed {
   readonly error: ErrorBody;
@@ -30,7 +30,7 @@ export const server = {
   znode: (path: string, signal: AbortSignal): Promise<ZnodeView> => fetchJson(addressOf("znode", { path }), { signal }),
   search: (text: string): Promise<SearchResult> => fetchJson(addressOf("search", { text })),
   versions: (path: string): Promise<readonly ConfigVersion[]> => fetchJson(addressOf("versions", { path })),
-  change: (change: Change): Promise<unknown> =>
+  change: (change: Change): Promise<Partial<ChangeWarning>> =>
     fetchJson("change", {
       method: "POST",
       headers: { "content-type": "application/json" },

@@ -32,7 +32,7 @@ async function beforeEachChange(interfere: (path: string, position: number) => P
   vi.mocked(setEnabled).mockImplementation(async (client, path, ...others) => {
     position += 1;
     await interfere(path, position);
-    await actual.setEnabled(client, path, ...others);
+    return await actual.setEnabled(client, path, ...others);
   });
   onTestFinished(() => void vi.mocked(setEnabled).mockReset());
 }

@@ -1,4 +1,5 @@
-import { Client } from "@quorate/core";
+import { Client, readAcl } from "@quorate/core";
+import { setEnabled } from "@quorate/inspector/parts";
 import { ServiceRegistry } from "@quorate/registry";
 import type { EmbeddedServer } from "@quorate/testing";
 import { beforeEach, expect, test, vi } from "vitest";
@@ -46,7 +47,7 @@ test("--drain and --enable can be repeated, and the last enabled instance needs 
 });
 
 test("--drain --json prints the new state, also after a lost response whose write it can prove", async () => {
-  const drop = server.failNext({ op: "setData", when: "after" });
+  const drop = server.failNext({ op: "multi", when: "after" });
   const { stdout } = await services("orders --drain a --json");
   expect(JSON.parse(stdout)).toEqual({ path: "/services/orders/a", id: "a", enabled: false });
   expect([drop.state, await isEnabled("a")]).toEqual(["dropped", false]);
@@ -54,6 +55,31 @@ test("--drain --json prints the new state, also after a lost response whose writ
 
 test("--drain --json reports an unknown id as NO_NODE", async () => {
   expect(JSON.parse((await services("orders --drain typo --json")).stderr).error.code).toBe("NO_NODE");
+});
+
+function beforeNextCommit(meanwhile: () => Promise<unknown>): Disposable {
+  return vi.spyOn(Client.prototype, "transaction").mockImplementationOnce(function (this: Client) {
+    const transaction = this.transaction();
+    vi.spyOn(transaction, "commit").mockImplementationOnce(async (options) => {
+      await meanwhile();
+      return transaction.commit(options);
+    });
+    return transaction;
+  });
+}
+
+test("--drain exits with status 4 if the only other instance is drained between its check and its write", async () => {
+  using _spy = beforeNextCommit(() => setEnabled(client, "/services/orders/b", false, {}, {}));
+  const { status, stderr } = await services("orders --drain a");
+  expect([status, await isEnabled("a"), await isEnabled("b")]).toEqual([4, true, false]);
+  expect(stderr).toContain("last enabled instance");
+});
+
+test("--drain warns that it may not last if it may not write the service's directory", async () => {
+  await client.setAcl("/services/orders", readAcl);
+  const { status, stderr } = await services("orders --drain a");
+  expect([status, await isEnabled("a")]).toEqual([0, false]);
+  expect(stderr).toContain("may not last");
 });
 
 const update = (load: number): Promise<unknown> => first.update({ payload: { load } });
@@ -75,15 +101,11 @@ test.each([
     9,
     async () => {
       for (const load of [1, 2]) await update(load);
-      server.failNext({ op: "setData", when: "after" });
+      server.failNext({ op: "multi", when: "after" });
     },
   ],
 ])("after %s between its read and its write, --drain exits with %i", async (_, status, meanwhile) => {
-  using set = vi.spyOn(Client.prototype, "set");
-  set.mockImplementationOnce(async function (this: Client, ...args) {
-    await meanwhile();
-    return this.set(...args);
-  });
+  using _spy = beforeNextCommit(meanwhile);
   expect([(await services("orders --drain a")).status, await isEnabled("a")]).toEqual([status, status !== 0]);
 });
 

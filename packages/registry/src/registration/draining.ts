@@ -19,16 +19,31 @@ export function isPayloadError(error: unknown): boolean {
   return error instanceof InvalidEntryError || error instanceof InvalidArgumentError || error instanceof TooLargeError;
 }
 
+/** Follows a registration's creates, whose entry exists before the node's state is `present`. */
+export class CreateTracker {
+  /** Defined while a create is in flight. Resolves with whether the entry exists afterwards. */
+  inFlight: Promise<boolean> | undefined;
+
+  add(isCreated: Promise<boolean>): void {
+    this.inFlight = isCreated;
+    void isCreated.then(() => {
+      if (this.inFlight === isCreated) this.inFlight = undefined;
+    });
+  }
+}
+
 /**
- * Waits for the update that disables an entry, but only while the entry exists: callers cannot pick an absent entry,
- * and its update may wait forever, for a session, a passing health check or a newer process.
+ * Waits for the update that disables an entry, but only while the entry exists or a create is in flight: callers cannot
+ * pick an absent entry, and its update may wait forever, for a session, a passing health check or a newer process.
  *
  * @throws the update's error, unless the registration or the client was closed
  */
-export async function untilDisabled(node: EphemeralNode, update: Promise<void>): Promise<void> {
+export async function untilDisabled(node: EphemeralNode, creates: CreateTracker, update: Promise<void>): Promise<void> {
   const stop = new AbortController();
   const absence = async (): Promise<void> => {
-    for await (const { kind } of node.states({ signal: stop.signal })) if (kind === "absent") return;
+    for await (const { kind } of node.states({ signal: stop.signal })) {
+      if (kind === "absent" && !(await creates.inFlight)) return;
+    }
     await update;
   };
   try {

@@ -35,6 +35,23 @@ test("drain() logs an error with the path if the server rejects the write that d
   expect(error.mock.calls).toMatchObject([[expect.stringContaining(path), { error: { code: "NO_AUTH" } }]]);
 });
 
+test("drain() waits for a create in flight, and for the write that disables its entry", async () => {
+  const { client } = await start();
+  const { path } = (await new ServiceRegistry(client).register(orders)).instance;
+  const { session } = client;
+  const drained = new Promise<void>((resolve) => {
+    vi.spyOn(session, "create").mockImplementationOnce(async (...args) => {
+      const created = await session.create(...args);
+      resolve(client.drain());
+      await client.sync(path);
+      return created;
+    });
+  });
+  await client.delete(path);
+  await drained;
+  expect(decodeInstance(path, (await client.get(path)).data).enabled).toBe(false);
+});
+
 test("drain() logs no error if the registration is closed before its entry is disabled", async () => {
   const { client, error } = await start();
   const registration = await new ServiceRegistry(client).register(orders);

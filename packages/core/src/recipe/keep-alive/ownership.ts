@@ -86,6 +86,11 @@ export abstract class Ownership {
     return this.lostWrite !== undefined;
   }
 
+  /** The `mzxid` of the last confirmed write, or of the last edit that was read. 0 if there was none. */
+  get knownZxid(): bigint {
+    return this.written?.mzxid ?? 0n;
+  }
+
   /** Whether a newer process has ever owned the path. */
   get hasYielded(): boolean {
     return this.#hasYielded;

@@ -12,7 +12,15 @@ export function looksLikeElection({ path, data, stat }: CachedNode): boolean {
   return /\/(?:leader|election)$|\/(?:leader|election)s?\/[^/]+$/.test(path);
 }
 
-export function looksLikeService({ path, stat }: CachedNode): boolean {
+/** How the data of a service's directory starts after a drain. */
+export const drainRecordStart = '{"format":"quorate-drains/';
+
+export function startsLikeDrainRecord(data: Uint8Array | null): boolean {
+  return Buffer.from(data?.subarray(0, drainRecordStart.length) ?? []).toString("latin1") === drainRecordStart;
+}
+
+export function looksLikeService({ path, data, stat }: CachedNode): boolean {
+  if (startsLikeDrainRecord(data)) return true;
   return stat.ephemeralOwner === 0n && stat.dataLength === 0 && nodeName(parentPath(path)) === "services";
 }
 

@@ -1,0 +1,51 @@
+import type { Client, Znode } from "@quorate/core";
+import { catchNoAuth, joinPath } from "@quorate/core/internal";
+import { type CallOptions, ignoreNoNode, readNewest } from "@quorate/core/recipe";
+import { decodeInstance } from "@quorate/registry";
+
+/** The number of entries that are read concurrently. */
+const batchSize = 16;
+
+/** A znode as it was read. */
+export interface ReadZnode extends Znode {
+  readonly path: string;
+}
+
+export interface EnabledEntry extends ReadZnode {
+  readonly id: string;
+}
+
+/** Returns undefined if the directory is missing or unreadable. */
+export async function readDirectory(
+  client: Client,
+  path: string,
+  options: CallOptions,
+): Promise<ReadZnode | undefined> {
+  const znode = await catchNoAuth(readNewest(client, path, options));
+  return typeof znode === "object" ? { path, ...znode } : undefined;
+}
+
+/** Reads entries until it has found enabled ones with two ids, which shows that neither is the last. */
+export async function findEnabled(client: Client, directory: string, options: CallOptions): Promise<EnabledEntry[]> {
+  const names = (await ignoreNoNode(client.children(directory, options))) ?? [];
+  const found = new Map<string, EnabledEntry>();
+  for (let start = 0; start < names.length && found.size < 2; start += batchSize) {
+    const paths = names.slice(start, start + batchSize).map((name) => joinPath(directory, name));
+    for (const entry of await Promise.all(paths.map((path) => readIfEnabled(client, path, options)))) {
+      if (entry !== undefined) found.set(entry.id, entry);
+    }
+  }
+  return [...found.values()];
+}
+
+async function readIfEnabled(client: Client, path: string, options: CallOptions): Promise<EnabledEntry | undefined> {
+  const znode = await catchNoAuth(ignoreNoNode(client.get(path, options)));
+  if (typeof znode !== "object") return undefined;
+  try {
+    const { id, enabled } = decodeInstance(path, znode.data);
+    return enabled ? { path, id, ...znode } : undefined;
+  } catch {
+    // Callers skip an invalid entry too.
+    return undefined;
+  }
+}
