@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { ConfigTree, ConfigWatcher } from "@quorate/config";
 import { type Client, connect, openAcl } from "@quorate/core";
+import { setEnabled } from "@quorate/inspector/parts";
 import { Semaphore } from "@quorate/lock";
 import { ServiceRegistry } from "@quorate/registry";
 import { readSchedule, Schedule } from "@quorate/schedule";
@@ -32,7 +33,7 @@ const formats = {
   // cf9c2cb4, 7127e4f5, 7fbd7089, b69cc761, 56070fad, ce5fb9e2, 67186192, 4c77a616, 54f6fd0d, 61b68179,
   // a7eeb4b9 and e0e7384f write this format.
   6: join(import.meta.dirname, "data/format-6"),
-  // A record of a configuration's history has `repeats`, and its index has `earlier`.
+  // A record of a configuration's history has `repeats`, and its index has `earlier`. A service has a drain record.
   7: join(import.meta.dirname, "data/format-7"),
 };
 let server: EmbeddedServer;
@@ -311,4 +312,11 @@ test("a history of format 7 restores a version from before its dropped duplicate
   await open(formats[7]);
   await using config = await ConfigWatcher.open(client, "/config/repeated", { history: 3 });
   expect((await config.rollback(0)).value).toEqual({ poolSize: 4 });
+});
+
+test("a drain keeps the changes in a drain record of format 7", async () => {
+  await open(formats[7]);
+  await setEnabled(client, "/services/odd/text", false, {}, {});
+  const record: unknown = JSON.parse(Buffer.from((await client.get("/services/odd")).data ?? []).toString());
+  expect(record).toMatchObject({ changes: ["drained", "text"].map((id) => ({ id, enabled: false })) });
 });

@@ -8,6 +8,7 @@ import { argv } from "node:process";
 import { setTimeout as pause } from "node:timers/promises";
 import { ConfigTree, ConfigWatcher } from "@quorate/config";
 import { connect } from "@quorate/core";
+import { setEnabled } from "@quorate/inspector/parts";
 import { Semaphore } from "@quorate/lock";
 import { ServiceRegistry, type ServiceType } from "@quorate/registry";
 import { Schedule } from "@quorate/schedule";
@@ -129,6 +130,9 @@ const reporter = await ConfigWatcher.open(client, "/config/reported", { report: 
 await ConfigWatcher.open(client, "/config/reported", { schema: numeric, report: { id: "strict" } });
 await client.set("/config/reported", '{"db":{"port":"one"}}');
 while ((await reporter.instances()).filter(({ state }) => state !== "behind").length < 2) await pause(10);
+
+// Drain records exist from format 7 on.
+await setEnabled(client, "/services/odd/drained", false, {}, {});
 
 const { zxid, znodes } = server.snapshot();
 const kept = znodes.filter(({ path }) => !path.startsWith("/zookeeper")).map(({ acl: _open, ...znode }) => znode);
