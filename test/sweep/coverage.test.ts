@@ -10,7 +10,7 @@ const otherPackages = ["core", "inspector", "kerberos", "native", "nestjs", "ote
 /** Functions and methods that need no scenario, by reason. */
 const exempt = {
   sendsNoRequest: [
-    /^(decode\w+|contenderOf|runAsOwner|pendingLimit|codecNamed|entryWithEnabled|countRemovedItems|jobIdOf|parseItemName|firstPendingRun|nextRuns|runCoordinator)$/,
+    /^(decode\w+|contenderOf|runAsOwner|pendingLimit|codecNamed|entryWithEnabled|drainRecordWith|countRemovedItems|jobIdOf|parseItemName|firstPendingRun|nextRuns|runCoordinator)$/,
     /^(leastLoaded|random|roundRobin|sticky|weighted|resolve|dubboWeight|reportedInstance)$/,
     /\.(on|off|states|assertHeld|toJSON|transaction)$/,
     /^(Schedule\.next|Service\.(pick|report|run|resolve))$/,
