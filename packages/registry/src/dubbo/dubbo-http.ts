@@ -6,6 +6,9 @@ import type { DubboPayload } from "./provider.ts";
 const httpProtocols = "tri,rest,http";
 const advice = `only the protocols ${httpProtocols} are selected: for a dubbo port with ext-protocol, give the registry protocol: "dubbo"`;
 
+/** undici rejects a request whose header has any other character. */
+const headerValuePattern = /^[\t\x20-\x7e\x80-\xff]*$/;
+
 /** @param protocol the registry's option */
 export function dubboHttpProfile(protocol: string | undefined): HttpProfile {
   if (protocol !== undefined) return { selector: {}, advice: undefined, headersOf };
@@ -18,5 +21,5 @@ function headersOf({ payload }: ServiceInstance): HeaderPair[] {
   const headers: HeaderPair[] = [];
   if (group !== undefined) headers.push(["tri-service-group", group]);
   if (version !== undefined) headers.push(["tri-service-version", version]);
-  return headers;
+  return headers.filter(([, value]) => headerValuePattern.test(value));
 }

@@ -26,6 +26,21 @@ export function forAnyVersion(dispatcher: DispatchTarget, handler: Handler): Dis
 }
 
 /**
+ * Prepares a request for a global dispatcher, which may belong to the undici in Node.js. undici 8 rejects the option
+ * `dispatcher` that older versions leave in a request, and each copy since undici 7 encodes only its own `FormData`.
+ */
+export function portableRequest(
+  request: Dispatcher.DispatchOptions,
+  target: DispatchTarget,
+): Dispatcher.DispatchOptions {
+  const { dispatcher: _, ...rest } = request as Dispatcher.DispatchOptions & { readonly dispatcher?: unknown };
+  if (target instanceof undici.Dispatcher || !(rest.body instanceof undici.FormData)) return rest;
+  const form = new FormData();
+  for (const [name, value] of rest.body) form.append(name, value as string);
+  return { ...rest, body: form as unknown as undici.FormData };
+}
+
+/**
  * The property of a `ServiceDispatcher` that has its dispatcher for other hosts. The symbol is registered, so that every
  * copy of this package has the same one.
  */

@@ -12,10 +12,12 @@ import { createDispatcher } from "../../src/undici.ts";
 const url = "http://demo.Greeter.service/";
 let client: Client;
 let port: number;
+let connectString: string;
 
 beforeEach(async () => {
   const server = await EmbeddedServer.start();
-  client = await connect(server.connectString, { logger: false });
+  ({ connectString } = server);
+  client = await connect(connectString, { logger: false });
   const http = createServer(({ headers }, response) =>
     response.end([headers["tri-service-group"], headers["tri-service-version"], headers["accept"]].join("|")),
   );
@@ -93,4 +95,26 @@ test("a second attempt sends the version of its own provider, and not that of th
   await dead.close();
   await using dispatcher = createDispatcher(new DubboRegistry(client, { group: "*", version: "*" }), { strategy });
   expect(await get(dispatcher, {})).toBe("|2|");
+});
+
+test.for([
+  [{ group: "订单", version: "2" }, "|2|"],
+  [{ group: "blue", version: "二" }, "blue||"],
+] as const)("a request omits the value of %o that a header cannot contain", async ([options, expected]) => {
+  await provide(options);
+  await using dispatcher = createDispatcher(new DubboRegistry(client, options));
+  expect(await get(dispatcher)).toBe(expected);
+});
+
+test("the warning about an ejection omits an address that may be the start of a password", async () => {
+  const name = encodeURIComponent("dubbo://admin:4711/front=rear@127.0.0.1:20880/demo.Greeter?side=provider");
+  await client.create(`/dubbo/demo.Greeter/providers/${name}`, null, { parents: true });
+  await provide({});
+  const warnings: unknown[] = [];
+  const logger = { debug() {}, info() {}, error() {}, warn: (...args: unknown[]) => void warnings.push(args) };
+  await using logged = await connect(connectString, { logger });
+  const service = await new DubboRegistry(logged).discover("demo.Greeter", { ejection: { failures: 1 } });
+  for (const each of service.instances) if (each.address === "admin") service.report(each, "failure");
+  expect(JSON.stringify(warnings)).toContain("temporarily ejecting");
+  expect(JSON.stringify(warnings)).not.toMatch(/admin|4711/);
 });

@@ -87,3 +87,49 @@ test.skipIf("Dispatcher1Wrapper" in undici)("an interceptor reaches a global dis
   await using dispatcher = createDispatcher(registry).compose(interceptors.retry());
   expect(await get(otherHost, dispatcher)).toBe("proxy");
 });
+
+test("destroy() aborts a request to another host if the global dispatcher has no settings", async () => {
+  const agent = new Agent();
+  setGlobalDispatcher(agent);
+  const dispatcher = createDispatcher(registry);
+  const outcome = get(`${otherHost}/hang`, dispatcher).catch((error: unknown) => error);
+  const hanging = await eventually(() => direct.hanging[0]);
+  await dispatcher.destroy();
+  hanging.end();
+  expect(await outcome).toMatchObject({ code: "UND_ERR_DESTROYED" });
+  await agent.close();
+});
+
+test("a global Agent with settings sends the requests for other hosts", async () => {
+  const agent = new Agent({ maxHeaderSize: 1 });
+  setGlobalDispatcher(agent);
+  await using dispatcher = createDispatcher(registry);
+  await expect(get(otherHost, dispatcher)).rejects.toMatchObject({ code: "UND_ERR_HEADERS_OVERFLOW" });
+  await agent.close();
+});
+
+test("the global dispatcher of Node.js gets its own kind of FormData, and no option dispatcher", async () => {
+  const seen: Dispatcher.DispatchOptions[] = [];
+  const builtIn: Pick<Dispatcher, "dispatch"> = {
+    dispatch(options, handler) {
+      seen.push(options);
+      return proxyAgent.dispatch({ ...options, body: null }, handler);
+    },
+  };
+  setGlobalDispatcher(builtIn as Dispatcher);
+  await using dispatcher = createDispatcher(registry);
+  const body = new undici.FormData();
+  body.set("a", "b");
+  await (await request(otherHost, { dispatcher, method: "POST", body })).body.text();
+  expect(seen[0]).not.toHaveProperty("dispatcher");
+  expect(seen[0]?.body).toBeInstanceOf(FormData);
+  expect(Array.from(seen[0]?.body as Iterable<unknown>)).toEqual([["a", "b"]]);
+});
+
+test("other hosts stay reachable after a former dispatcher of Quorate inside a RetryAgent has closed", async () => {
+  const former = createDispatcher(registry);
+  setGlobalDispatcher(new undici.RetryAgent(former));
+  await using dispatcher = createDispatcher(registry);
+  await former.close();
+  expect(await get(otherHost, dispatcher)).toBe("proxy");
+});
