@@ -1,18 +1,37 @@
 import type { ChildrenCache, Client } from "@quorate/core";
 import { linkSignals, peekState, timers } from "@quorate/core/internal";
+import type { CallOptions } from "@quorate/core/recipe";
 
 /** The cache of a service that changes constantly may never settle. By then it has read the earlier changes. */
 const maxWaitMs = 2_000;
 
+/** The options for opening a cache that may be open already. */
+export interface OpenOptions extends CallOptions {
+  /** The `catchUpDeadline()` of an outer call that applies the timeout itself. Default: that of `timeoutMs`. */
+  readonly catchUpUntil?: number | undefined;
+}
+
+/** When to stop catching up, on the monotonic clock. Half of the timeout remains, to return the cache as it is. */
+export function catchUpDeadline(timeoutMs = Number.POSITIVE_INFINITY): number {
+  return timers.performance.now() + timeoutMs / 2;
+}
+
 /**
  * Waits until a cache has read the changes that it was notified of, which include the client's completed writes.
- * Resolves early if the client is not connected or the signal aborts, so that a known service opens during an outage.
+ * Resolves early if the client is not connected, at `until` or if the signal aborts, so that a known service opens
+ * during an outage.
  */
-export async function catchUp(cache: ChildrenCache, client: Client, signal: AbortSignal | undefined): Promise<void> {
+export async function catchUp(
+  cache: ChildrenCache,
+  client: Client,
+  until: number,
+  signal: AbortSignal | undefined,
+): Promise<void> {
   if (peekState(client) !== "connected" || client.readOnly) return;
   const stop = new AbortController();
   const removeListener = linkSignals(stop, signal);
-  const timer = timers.setTimeout(() => stop.abort(), maxWaitMs);
+  const waitMs = Math.max(0, Math.min(maxWaitMs, until - timers.performance.now()));
+  const timer = timers.setTimeout(() => stop.abort(), waitMs);
   try {
     await Promise.race([settled(cache, stop.signal), disconnected(client, stop.signal)]);
   } finally {

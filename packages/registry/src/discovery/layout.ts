@@ -1,6 +1,6 @@
 import type { CachedNode } from "@quorate/core";
-import type { CallOptions } from "@quorate/core/recipe";
 import type { ServiceInstance } from "../entry/service-instance.ts";
+import type { OpenOptions } from "./catch-up.ts";
 import type { SharedSource } from "./shared-caches.ts";
 
 /** How ZooKeeper stores one service. Everything else in discovery is independent of it. */
@@ -9,7 +9,7 @@ export interface Layout<Payload> {
   /** The znode that errors and logs name. A snapshot file is valid only for this path. */
   readonly path: string;
   /** Loads one node for each instance. Use a `DerivedCache` if an instance depends on several znodes. */
-  open(options: CallOptions): Promise<SharedSource>;
+  open(options: OpenOptions): Promise<SharedSource>;
   /**
    * Returns undefined if the node belongs to another service. Must depend only on the node, which may come from a
    * snapshot file.

@@ -1,12 +1,13 @@
 import { type CachedNode, type Logger, TimeoutError } from "@quorate/core";
 import { type CallOptions, type ErrorContext, withDeadline } from "@quorate/core/recipe";
+import { catchUpDeadline, type OpenOptions } from "./catch-up.ts";
 import { FallbackView } from "./fallback-view.ts";
 import type { LastInstances } from "./last-instances.ts";
 import type { SharedSource, SharedView } from "./shared-caches.ts";
 import type { ViewSnapshot } from "./view-snapshot.ts";
 
 export interface OpenViewOptions extends CallOptions {
-  open(options: CallOptions): Promise<SharedSource>;
+  open(options: OpenOptions): Promise<SharedSource>;
   readonly last: LastInstances | undefined;
   readonly snapshot: ViewSnapshot | undefined;
   readonly logger: Logger;
@@ -25,7 +26,7 @@ export async function openView(
   const saved = await snapshot?.read();
   const waitMs = snapshot && saved ? Math.min(snapshot.afterMs, timeoutMs ?? snapshot.afterMs) : timeoutMs;
   const stop = new AbortController();
-  const opening = open({ signal: stop.signal });
+  const opening = open({ signal: stop.signal, catchUpUntil: catchUpDeadline(waitMs) });
   opening.catch(() => {});
   let shared: SharedSource | undefined;
   try {
