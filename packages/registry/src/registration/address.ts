@@ -1,6 +1,6 @@
 // oxlint-disable-next-line no-restricted-imports -- only parses addresses, opens no socket
-import { isIPv6 } from "node:net";
-import { networkInterfaces } from "node:os";
+import { isIPv4, isIPv6 } from "node:net";
+import { hostname, networkInterfaces } from "node:os";
 import { type Client, InvalidArgumentError } from "@quorate/core";
 import { invalidArgument } from "@quorate/core/internal";
 import type { ErrorContext } from "@quorate/core/recipe";
@@ -8,7 +8,9 @@ import type { ErrorContext } from "@quorate/core/recipe";
 const mapped = /^::ffff:(?=\d+\.)/i;
 const loopback = /^(?:(?:::ffff:)?127(?:\.\d+){1,3}|[0:]*:0*1|(?:.+\.)?localhost\.?)$/i;
 /** Matches `0.0.0.0` and `::`, which `server.address()` returns by default, in each of their spellings. */
-const wildcard = /^(?:::ffff:)?0+(?:\.0+){0,3}$|^[0:]*::[0:]*$|^0+(?::0+){7}$|^::ffff:0+:0+$/i;
+const wildcard = /^(?:0+(?:\.0+){0,3}|0*:[0:.]*|[0:]*:ffff:(?:0+:0+|0\.0\.0\.0))(?:%.*)?$/i;
+const label = /^(?!-+$)[\p{L}\p{M}\p{N}_-]+$/u;
+const numeric = /^(?:\d+|0x[\da-f]*)$/i;
 
 /**
  * The default address to register: that of the interface that reaches the ensemble. If the driver does not report it,
@@ -35,10 +37,10 @@ export function localAddress(client: Client, previous?: string): string {
   return address;
 }
 
-/** A connection to a wildcard address also stays on this machine. */
+/** A connection to a wildcard address or to the own host name also stays on this machine. */
 function isLocalServer(hostAndPort: string): boolean {
   const host = withoutBrackets(hostAndPort.replace(/:\d+$/, ""));
-  return loopback.test(host) || wildcard.test(host);
+  return loopback.test(host) || wildcard.test(host) || host.toLowerCase() === hostname().toLowerCase();
 }
 
 function externalAddress(): string | undefined {
@@ -54,14 +56,21 @@ export function checkAddress(address: unknown, context: ErrorContext): void {
     throw invalidArgument("address", "a host name or IP address", address, context);
   }
   const bare = withoutBrackets(address);
-  const isHost = isIPv6(bare) || /^[\p{L}\p{M}\p{N}._-]+$/u.test(address);
-  if (isHost && !wildcard.test(bare)) return;
+  const isHost = isIPv6(bare) || isIPv4(address) || isHostName(address);
+  const isWildcard = wildcard.test(bare);
+  if (isHost && !isWildcard) return;
   // A URL can have a password, or a token in its path or query.
   const shown = /[@?#]|[^:/]\/./.test(address) ? "a string (redacted)" : JSON.stringify(address);
-  const message = isHost
+  const message = isWildcard
     ? `address must not be a wildcard, which other machines cannot reach, got ${shown}: omit the "address" option`
     : `address must be a host name or IP address, got ${shown}: remove any scheme, port, quotes and spaces`;
   throw new InvalidArgumentError(message, context);
+}
+
+/** A URL parser reads a name whose last label is a number as an IPv4 address. */
+function isHostName(address: string): boolean {
+  const labels = address.replace(/\.$/, "").split(".");
+  return labels.every((each) => label.test(each)) && !numeric.test(labels.at(-1) ?? "");
 }
 
 function withoutBrackets(host: string): string {

@@ -29,6 +29,9 @@ const wildcards = [
   "::ffff:0.0.0.0",
   "::ffff:0:0",
   "0",
+  "::0.0.0.0",
+  "0:0:0:0:0:ffff:0.0.0.0",
+  "::%eth0",
 ];
 const malformed = [
   "a.test:80",
@@ -40,11 +43,20 @@ const malformed = [
   "a.test,b.test",
   "[2001:db8::1]80",
   "*",
+  "8080",
+  "...",
+  "-",
+  "a..test",
+  "10.0.0.256",
+  "10.0.0.5.8080",
+  "0x0",
+  "0.0.0.0.",
   "$(POD_IP)",
 ];
 const usable = [
   "a.test.",
   "my_host",
+  "3f2a9c1b7d40",
   "bücher.test",
   "192.0.2.1",
   "::1",
@@ -147,6 +159,13 @@ describe("the default address", () => {
         expect(warnings).toHaveLength(1);
       }),
   );
+
+  test("is loopback if the ensemble is addressed by this machine's host name", () =>
+    withClient(async (client) => {
+      vi.spyOn(client, "localAddress", "get").mockReturnValue("127.0.0.1");
+      vi.spyOn(client, "servers", "get").mockReturnValue([`${os.hostname().toUpperCase()}:2181`]);
+      expect((await new ServiceRegistry(client).register(orders)).instance.address).toBe("127.0.0.1");
+    }));
 
   test.for(["zk2:2181", "192.0.2.2:2181", "[2001:db8::1]:2181", "127.example.org:2181"])(
     "is rejected if it is loopback and the ensemble includes %s",
