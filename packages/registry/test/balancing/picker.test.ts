@@ -246,3 +246,18 @@ describe("pick() when an application callback throws", () => {
     expect(pick({ payload: failing })).toBeUndefined();
   });
 });
+
+it("pick() with a filter finds an instance after each switch of the weights between two sides", () => {
+  const all = Array.from({ length: 100 }, (_, index) =>
+    instance(`${index}`, { payload: { side: index < 50 ? 0 : 1, zone: index % 50 === 49 ? "b" : "a" } }),
+  );
+  let side = 0;
+  const pick = pickerOf(
+    weighted<{ side: number; zone: string }>(({ payload }) => Number(payload.side === side)),
+    all,
+  );
+  for (let step = 0; step < 20; step++) {
+    side = 1 - side;
+    for (let call = 0; call < 11; call++) expect(pick({ zone: "b" })?.payload.side).toBe(side);
+  }
+});

@@ -1,4 +1,5 @@
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
+import { testLogger } from "../../../../test/support/logger.ts";
 import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import { ServiceRegistry, weighted } from "../../src/index.ts";
 
@@ -31,6 +32,18 @@ describe("discover() while another view of the service is open", () => {
     const view = await opening.finally(() => server.thaw());
     expect(view.pick()).toBeDefined();
   });
+
+  test.for([{}, { keepLastMs: 5_000 }])(
+    "resolves with the known instances within timeoutMs if the server is silent, with %j",
+    async (options) => {
+      const { server, registry } = await registryWith({});
+      await registry.discover("orders");
+      await registry.register(orders);
+      server.freeze();
+      const view = await registry.discover("orders", { ...options, timeoutMs: 500 }).finally(() => server.thaw());
+      expect(view.pick()).toBeDefined();
+    },
+  );
 });
 
 test("a view freezes its lists, its instances and their payloads", async () => {
@@ -59,3 +72,41 @@ test.for([
   expect(await view.run(() => result)).toBe(result);
   expect(new Set([view.pick(), view.pick()]).size).toBe(remaining);
 });
+
+test("weighted() logs the error of weightOf once", async () => {
+  const warn = vi.fn();
+  const { open } = await zookeeperForTest({ checkLeaks: false });
+  const registry = new ServiceRegistry(await open({ logger: testLogger({ warn }) }));
+  await registry.register(orders);
+  const error = new TypeError("no payload");
+  const strategy = weighted(() => {
+    throw error;
+  });
+  const view = await registry.discover("orders", { strategy });
+  expect([view.pick(), view.pick()]).not.toContain(undefined);
+  expect(warn.mock.calls).toEqual([[expect.stringContaining("weightOf threw"), { error }]]);
+});
+
+test("weighted() counts a bigint as its number", async () => {
+  const { registry } = await registryWith(0, 5);
+  const view = await registry.discover("orders", { strategy: weighted(({ payload }) => BigInt(payload as number)) });
+  expect(view.pick({ filter: ({ id }) => id === "0" })).toBeUndefined();
+  expect(view.pick()?.id).toBe("1");
+});
+
+test.for([undefined, { zone: "a" }])(
+  "a strategy cannot change later picks' candidates, with the filter %j",
+  async (filter) => {
+    const { registry } = await registryWith({ zone: "a" }, { zone: "a" });
+    const lengths: number[] = [];
+    const strategy = (candidates: readonly unknown[]): number => {
+      lengths.push(candidates.length);
+      Reflect.set(candidates, "length", 1);
+      return 0;
+    };
+    const view = await registry.discover("orders", { strategy });
+    view.pick({ filter });
+    view.pick({ filter });
+    expect(lengths).toEqual([2, 2]);
+  },
+);
