@@ -96,3 +96,39 @@ test("an instance with a discovered, drained payload stays enabled after an oper
   await registration.update({ port: 82 });
   expect(await stored()).toMatchObject({ enabled: true, port: 82 });
 });
+
+test.for<[RegistryOptions, unknown]>([
+  [{ schema: z.object({ at: z.date() }) }, { at: new Date(0) }],
+  [{ schema: z.object({ count: z.bigint() }) }, { count: 5n }],
+  [{ schema: z.strictObject({ zone: z.string() }), springCloud: true }, { zone: "eu" }],
+  [
+    { schema: z.object({ metadata: z.object({ weight: z.number() }) }), springCloud: true },
+    { metadata: { weight: 1 } },
+  ],
+])("register() and update() reject a payload whose stored form fails validation (%#)", async ([options, payload]) => {
+  const { client, registry } = await start(options);
+  const error = { code: "INVALID_ENTRY", message: expect.stringContaining("views read") };
+  await expect(registry.register({ ...orders, payload })).rejects.toMatchObject(error);
+  expect(await client.exists(path)).toBeUndefined();
+  const schema = z.union([z.object({ first: z.literal(true) }), options.schema as z.ZodType]);
+  const registration = await registry.register<unknown>({ ...orders, schema, payload: { first: true } });
+  await expect(registration.update({ payload })).rejects.toMatchObject(error);
+  expect(await client.exists(path)).toMatchObject({ version: 0 });
+});
+
+test("register() accepts a Date and a bigint if the schema converts their stored form", async () => {
+  const { registry } = await start({ schema: z.object({ at: z.coerce.date(), count: z.coerce.bigint() }) });
+  const payload = { at: new Date(0), count: 5n };
+  await registry.register({ ...orders, payload });
+  expect((await registry.discover("orders")).instances).toMatchObject([{ payload }]);
+});
+
+test("a copy of the instance with enabled: true ends the drain in an adopted payload", async () => {
+  const { registry, stored } = await start({ springCloud: true });
+  const registration = await registry.register({ ...orders, enabled: false });
+  const { payload } = await stored();
+  await registration.update({ enabled: true });
+  await registration.update({ payload });
+  await registration.update({ ...registration.instance, enabled: true });
+  expect(await stored()).toMatchObject({ enabled: true, payload: { metadata: { instance_status: "UP" } } });
+});
