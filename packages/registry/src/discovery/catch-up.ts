@@ -12,7 +12,7 @@ export interface OpenOptions extends CallOptions {
 }
 
 /** When to stop catching up, on the monotonic clock. Half of the timeout remains, to return the cache as it is. */
-export function catchUpDeadline(timeoutMs = Number.POSITIVE_INFINITY): number {
+export function catchUpDeadline(timeoutMs: number = Number.POSITIVE_INFINITY): number {
   return timers.performance.now() + timeoutMs / 2;
 }
 
