@@ -1,6 +1,8 @@
-import { Permission } from "@quorate/core";
+import { connect, Permission } from "@quorate/core";
+import { FaultProxy } from "@quorate/testing";
 import { expect, test, vi } from "vitest";
 import { z } from "zod";
+import { eventually } from "../../../../test/support/eventually.ts";
 import { testLogger } from "../../../../test/support/logger.ts";
 import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import { DubboRegistry } from "../../src/dubbo.ts";
@@ -75,4 +77,29 @@ test.for([
   expect(stored).toMatchObject({ enabled: false, payload: { load: "low" } });
   expect(enabled).toBe(false);
   expect(error).not.toHaveBeenCalled();
+});
+
+test("drain() does not wait for an absent Dubbo entry whose health check passes again without a connection", async () => {
+  const { server, use } = await zookeeperForTest({ listen: true, checkLeaks: false });
+  const proxy = use(await FaultProxy.listen({ target: { host: "127.0.0.1", port: server.port } }));
+  const client = use(await connect(proxy.connectString, { logger: testLogger() }));
+  const check = vi.fn(() => true);
+  const provider = await new DubboRegistry(client).register({ ...orders, healthCheck: { check, intervalMs: 10 } });
+  check.mockReturnValue(false);
+  await eventually(() => provider.state.kind === "absent");
+  proxy.mode = "refuse";
+  proxy.cut();
+  await eventually(() => client.state !== "connected");
+  check.mockClear().mockReturnValue(true);
+  await eventually(() => check.mock.calls.length > 5);
+  const { session } = client;
+  await client.drain();
+  expect(session.signal.aborted).toBe(false);
+  proxy.mode = "pass";
+  await client.whenConnected();
+  await eventually(() => provider.isPresent);
+  const { path } = provider.instance;
+  expect(await client.children(path.slice(0, path.lastIndexOf("/")))).toEqual([
+    expect.stringContaining("enabled%3Dfalse"),
+  ]);
 });
