@@ -1,8 +1,10 @@
-import { readAcl } from "@quorate/core";
+import { type Client, readAcl } from "@quorate/core";
+import { pause } from "@quorate/core/internal";
 import { decodeInstance, ServiceRegistry, type ServiceType } from "@quorate/registry";
 import { expect, test, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
+import { setEnabled } from "../../src/inspection/changes/set-enabled.ts";
 import { Inspection } from "../../src/inspection/inspection.ts";
 import { instanceOf } from "../../src/inspection/layouts/service.ts";
 
@@ -88,4 +90,64 @@ test("a drain whose request was lost checks again if another drain has been appl
   });
   await expect(change(a, false)).rejects.toMatchObject({ code: "BAD_VERSION" });
   expect([await isEnabled(a), await isEnabled(b)]).toEqual([true, false]);
+});
+
+async function registerAll(client: Client, count: number) {
+  const registry = new ServiceRegistry(client);
+  return Promise.all(Array.from({ length: count }, (_, index) => registry.register({ ...orders, id: `i${index}` })));
+}
+
+const drainAt = (client: Client, path: string) => setEnabled(client, path, false, { mayBeLast: false }, {});
+const isDrained = async (client: Client, path: string) => !decodeInstance(path, (await client.get(path)).data).enabled;
+
+test("concurrent drains of one client need at most two transactions each", async () => {
+  const client = await (await zookeeperForTest()).open();
+  const paths = (await registerAll(client, 40)).slice(20).map(({ instance }) => instance.path);
+  // Every commit takes longer than the pause after a conflict, as on a slow network.
+  const begin = client.transaction.bind(client);
+  let transactions = 0;
+  vi.spyOn(client, "transaction").mockImplementation(() => {
+    transactions++;
+    const transaction = begin();
+    const commit = transaction.commit.bind(transaction);
+    vi.spyOn(transaction, "commit").mockImplementation((options) => pause(20).then(() => commit(options)));
+    return transaction;
+  });
+  await Promise.all(paths.map((path) => drainAt(client, path)));
+  expect(transactions).toBeLessThanOrEqual(2 * paths.length + 1);
+  for (const path of paths) expect(await isDrained(client, path)).toBe(true);
+});
+
+test("a drain without the permission w succeeds although another instance changes before each commit", async () => {
+  const client = await (await zookeeperForTest()).open();
+  const [, busy] = await registerAll(client, 3);
+  await client.setAcl(directory, readAcl);
+  const begin = client.transaction.bind(client);
+  let load = 0;
+  vi.spyOn(client, "transaction").mockImplementation(() => {
+    const transaction = begin();
+    const commit = transaction.commit.bind(transaction);
+    vi.spyOn(transaction, "commit").mockImplementation(async (options) => {
+      await busy?.update({ payload: { load: load++ } });
+      return commit(options);
+    });
+    return transaction;
+  });
+  expect(await drainAt(client, `${directory}/i0`)).toContain("may not last");
+  expect(await isDrained(client, `${directory}/i0`)).toBe(true);
+});
+
+test("a drain succeeds with a warning if its record would exceed a hard quota", async () => {
+  const client = await (await zookeeperForTest({ enforceQuota: true })).open();
+  await registerAll(client, 2);
+  const quota = `/zookeeper/quota${directory}`;
+  const limits = "count=-1,bytes=-1=;byteHardLimit=1010;countHardLimit=-1";
+  await client.create(`${quota}/zookeeper_limits`, limits, { parents: true });
+  await client.create(`${quota}/zookeeper_stats`, "count=0,bytes=0");
+  const used = Number(
+    /bytes=(\d+)/.exec(String(Buffer.from((await client.get(`${quota}/zookeeper_stats`)).data ?? [])))?.[1],
+  );
+  await client.set(`${quota}/zookeeper_limits`, limits.replace("1010", String(used + 40)));
+  expect(await drainAt(client, `${directory}/i0`)).toContain("quota");
+  expect(await isDrained(client, `${directory}/i0`)).toBe(true);
 });

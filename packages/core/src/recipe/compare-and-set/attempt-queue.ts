@@ -3,19 +3,22 @@ import { isConnectionOrSessionLoss } from "../../errors/outcome.ts";
 import { timers } from "../../time/timers.ts";
 
 /**
- * After this time the next attempt starts anyway: the callback may be slow, or may be waiting for another change to the
- * same value.
- */
-const maxExclusiveMs = 250;
-
-/**
  * Runs attempts to change one znode one at a time, in order. Only one of many concurrent attempts can succeed, so
  * retrying all of them together would take a quadratic number of requests.
  */
 export class AttemptQueue {
   /** Woken with false if all waiting attempts start together. */
   readonly #waiting = new WaiterQueue<boolean>();
+  readonly #maxExclusiveMs: number;
   #isBusy = false;
+
+  /**
+   * @param maxExclusiveMs after this time the next attempt starts anyway: the callback may be slow, or may be waiting
+   *   for another change to the same value
+   */
+  constructor(maxExclusiveMs = 250) {
+    this.#maxExclusiveMs = maxExclusiveMs;
+  }
 
   /** @throws the errors of `attempt`; the signal's reason */
   async run<T>(signal: AbortSignal | undefined, attempt: () => Promise<T>): Promise<T> {
@@ -29,7 +32,7 @@ export class AttemptQueue {
       timers.clearTimeout(timer);
       this.#isBusy = this.#waiting.wakeFirst(true);
     };
-    const timer = timers.setTimeout(end, maxExclusiveMs);
+    const timer = timers.setTimeout(end, this.#maxExclusiveMs);
     try {
       return await attempt();
     } catch (error) {

@@ -1,5 +1,5 @@
 import type { Client, Znode } from "@quorate/core";
-import { catchNoAuth, joinPath } from "@quorate/core/internal";
+import { catchNoAuth, joinPath, shuffled, systemRandom } from "@quorate/core/internal";
 import { type CallOptions, ignoreNoNode, readNewest } from "@quorate/core/recipe";
 import { decodeInstance } from "@quorate/registry";
 
@@ -25,9 +25,14 @@ export async function readDirectory(
   return typeof znode === "object" ? { path, ...znode } : undefined;
 }
 
-/** Reads entries until it has found enabled ones with two ids, which shows that neither is the last. */
+/**
+ * Reads entries until it has found enabled ones with two ids, which shows that neither is the last. The entry that has
+ * been unchanged for the longest time comes first.
+ */
 export async function findEnabled(client: Client, directory: string, options: CallOptions): Promise<EnabledEntry[]> {
-  const names = (await ignoreNoNode(client.children(directory, options))) ?? [];
+  const listed = (await ignoreNoNode(client.children(directory, options))) ?? [];
+  // In a fixed order, each of many drains would read all the entries that were drained before it.
+  const names = listed.length > batchSize ? shuffled(listed, systemRandom) : listed;
   const found = new Map<string, EnabledEntry>();
   for (let start = 0; start < names.length && found.size < 2; start += batchSize) {
     const paths = names.slice(start, start + batchSize).map((name) => joinPath(directory, name));
@@ -35,7 +40,7 @@ export async function findEnabled(client: Client, directory: string, options: Ca
       if (entry !== undefined) found.set(entry.id, entry);
     }
   }
-  return [...found.values()];
+  return [...found.values()].sort((a, b) => Number(a.stat.mzxid - b.stat.mzxid));
 }
 
 async function readIfEnabled(client: Client, path: string, options: CallOptions): Promise<EnabledEntry | undefined> {
