@@ -112,13 +112,10 @@ test.for(["localhost:1/up", "127.0.0.1:1/up", "ann:secret@localhost"])(
   },
 );
 
-test.for([
-  ["--quiet", 1],
-  ["--json", 0],
-] as const)("register %s prints %i warnings of a wildcard address", async ([flag, count]) => {
-  start(`register orders --id a --address 0.0.0.0 ${flag}`);
-  await untilListed(true);
-  expect((await stop())?.stderr.match(/^warning: /gm) ?? []).toHaveLength(count);
+test("register exits with 2 for a wildcard address, and registers nothing", async () => {
+  const { status, stderr } = await start("register orders --id a --address 0.0.0.0").result;
+  expect({ status, stderr }).toEqual({ status: 2, stderr: expect.stringContaining("address") });
+  expect(await client.exists(path)).toBeUndefined();
 });
 
 test("register reports a deleted znode, and the denied write that follows", async () => {
