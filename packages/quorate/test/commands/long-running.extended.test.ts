@@ -112,9 +112,9 @@ test.for(["localhost:1/up", "127.0.0.1:1/up", "ann:secret@localhost"])(
   },
 );
 
-test("register exits with 2 for a wildcard address, and registers nothing", async () => {
+test("register exits with 125 for a wildcard address, and registers nothing", async () => {
   const { status, stderr } = await start("register orders --id a --address 0.0.0.0").result;
-  expect({ status, stderr }).toEqual({ status: 2, stderr: expect.stringContaining("address") });
+  expect({ status, stderr }).toEqual({ status: 125, stderr: expect.stringContaining("address") });
   expect(await client.exists(path)).toBeUndefined();
 });
 

@@ -82,7 +82,7 @@ test.for([
 test("drain() does not wait for an absent Dubbo entry whose health check passes again without a connection", async () => {
   const { server, use } = await zookeeperForTest({ listen: true, checkLeaks: false });
   const proxy = use(await FaultProxy.listen({ target: { host: "127.0.0.1", port: server.port } }));
-  const client = use(await connect(proxy.connectString, { logger: testLogger() }));
+  const client = use(await connect(proxy.connectString, { logger: false }));
   const check = vi.fn(() => true);
   const provider = await new DubboRegistry(client).register({ ...orders, healthCheck: { check, intervalMs: 10 } });
   check.mockReturnValue(false);
