@@ -56,7 +56,7 @@ export function checkAddress(address: unknown, context: ErrorContext): void {
     throw invalidArgument("address", "a host name or IP address", address, context);
   }
   const bare = withoutBrackets(address);
-  const isHost = isIPv6(bare) || isIPv4(address) || isHostName(address);
+  const isHost = isIPv6(bare) || isIPv4(address) || isIntegerIPv4(address) || isHostName(address);
   const isWildcard = wildcard.test(bare);
   if (isHost && !isWildcard) return;
   // A URL can have a password, or a token in its path or query.
@@ -65,6 +65,11 @@ export function checkAddress(address: unknown, context: ErrorContext): void {
     ? `address must not be a wildcard, which other machines cannot reach, got ${shown}: omit the "address" option`
     : `address must be a host name or IP address, got ${shown}: remove any scheme, port, quotes and spaces`;
   throw new InvalidArgumentError(message, context);
+}
+
+/** URL parsers and Java read 2130706433 as 127.0.0.1. A smaller number, such as a port, is not a reachable address. */
+function isIntegerIPv4(address: string): boolean {
+  return /^[1-9]\d{7,9}$/.test(address) && Number(address) >= 2 ** 24 && Number(address) < 2 ** 32;
 }
 
 /** A URL parser reads a name whose last label is a number as an IPv4 address. */
