@@ -63,9 +63,9 @@ describe("run()", () => {
     expect(await finish()).toBe("result");
   });
 
-  it("warns if the callback returns with an uncommitted transaction", async () => {
-    await served(latch.run((term) => void term.transaction().set("/l", "x")));
-    expect(warnings).toEqual([expect.stringContaining("leadership /l returned with an uncommitted transaction")]);
+  it("rejects if the callback returns with an uncommitted transaction", async () => {
+    const error = await served(rejection(latch.run((term) => void term.transaction().set("/l", "x"))));
+    expect(error).toMatchObject({ code: "INVALID_ARGUMENT", path: "/l", message: expect.stringContaining("commit()") });
   });
 
   it("publishes the term on the diagnostics channel for leases", async () => {

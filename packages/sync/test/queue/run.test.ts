@@ -1,5 +1,5 @@
 import { AsyncLocalStorage } from "node:async_hooks";
-import { readAcl } from "@quorate/core";
+import { LeaseLostError, readAcl } from "@quorate/core";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { failureOf } from "../../../../test/support/failures.ts";
@@ -147,14 +147,36 @@ test.for<[string, (item: QueueItem<number>) => unknown]>([
   expect(await queue.failed.list()).toMatchObject([{ reason: expect.stringContaining("/missing/receipt") }]);
 });
 
-test("run() acks the item with a warning if the callback catches the error of its ack and returns", async () => {
-  const { observer, finish, warnings } = await started([1], (item) => failingAck(item).catch(() => {}));
+test("run() removes the item if the callback calls ack() again after a failed ack", async () => {
+  const { observer, finish, warnings } = await started([1], (item) => failingAck(item).catch(() => item.ack()));
   await finish();
-  expect(warnings).toEqual([expect.stringContaining("caught an error")]);
+  expect(warnings).toEqual([]);
   await expectEmpty(observer, path);
 });
 
+test.for<[string, unknown]>([
+  ["a generator function", function* () {}],
+  ["an async generator function", async function* () {}],
+  ["a callback with a second parameter", (_job: unknown, done: () => void) => done()],
+])("run() rejects %s before it claims an item", async ([, callback]) => {
+  const queue = new Queue(await (await zookeeperForTest()).open(), path);
+  await queue.put(1);
+  await expect(queue.run(callback as never)).rejects.toMatchObject({
+    code: "INVALID_ARGUMENT",
+    message: expect.stringContaining("async function"),
+  });
+  await using item = await queue.take();
+  expect(item.attempts).toBe(1);
+});
+
+const loseOtherLease = (): never => {
+  throw new LeaseLostError("lock /other is lost", { reason: "deadline-passed" });
+};
+
 test.for<[string, (item: QueueItem<number>) => Promise<void>, string]>([
+  ["an ack() whose write fails", failingAck, "/missing/receipt"],
+  ["an ack() whose `with` has lost another lease", (item) => item.ack({ with: loseOtherLease }), "/other"],
+  ["an invalid ack()", async (item) => item.ack({ width: () => {} } as never), "invalid option"],
   ["an invalid release()", (item) => item.release({ delayMs: -3 }), "invalid option"],
   ["an invalid deadLetter()", async (item) => item.deadLetter({ reason: 5 as never }), "invalid option"],
   ["an aborted deadLetter()", (item) => item.deadLetter({ signal: AbortSignal.abort() }), "abort"],

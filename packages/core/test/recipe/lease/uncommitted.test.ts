@@ -1,6 +1,5 @@
-import { expect, it, vi } from "vitest";
-import { testLogger } from "../../../../../test/support/logger.ts";
-import { warnIfUncommitted } from "../../../src/recipe/lease/fenced-transaction.ts";
+import { expect, it } from "vitest";
+import { hasUncommitted } from "../../../src/recipe/lease/fenced-transaction.ts";
 import type { Lease, LeaseTransaction } from "../../../src/recipe/lease/lease.ts";
 import { BorrowedLease } from "../../../src/recipe/lease/lease-view.ts";
 import { NodeLease } from "../../../src/recipe/lease/node-lease.ts";
@@ -14,15 +13,6 @@ function newLease(): NodeLease {
   return new NodeLease({ session, path: "/a", fencingToken: 1n, subject: "/a", onSuspended, logger });
 }
 
-/** The warnings of a new client that checks this lease twice. */
-function warningsFor(lease: Pick<Lease, "assertHeld">): unknown[] {
-  const warn = vi.fn();
-  const client = { logger: testLogger({ warn }) };
-  warnIfUncommitted(lease, "lock /a", client);
-  warnIfUncommitted(lease, "lock /a", client);
-  return warn.mock.calls.flat();
-}
-
 const commit = (transaction: LeaseTransaction): void => void transaction.commit().catch(() => {});
 
 class RejectingView extends BorrowedLease {
@@ -31,34 +21,31 @@ class RejectingView extends BorrowedLease {
   }
 }
 
-it.each(["check", "create", "set", "delete"] as const)(
-  "warnIfUncommitted() warns once of an uncommitted %s()",
-  (op) => {
-    const lease = newLease();
-    const transaction = lease.transaction();
-    expect(warningsFor(lease)).toEqual([]);
-    for (const path of ["/x", "/y"]) transaction[op](path, undefined);
-    expect(warningsFor(lease)).toEqual([expect.stringMatching(/lock \/a .* commit\(\)/)]);
-    commit(transaction);
-    expect(warningsFor(lease)).toEqual([]);
-  },
-);
+it.each(["check", "create", "set", "delete"] as const)("hasUncommitted() reports an uncommitted %s()", (op) => {
+  const lease = newLease();
+  const transaction = lease.transaction();
+  expect(hasUncommitted(lease)).toBe(false);
+  for (const path of ["/x", "/y"]) transaction[op](path, undefined);
+  expect(hasUncommitted(lease)).toBe(true);
+  commit(transaction);
+  expect(hasUncommitted(lease)).toBe(false);
+});
 
-it("warnIfUncommitted() still warns after the commit of another transaction, even an empty one", () => {
+it("hasUncommitted() stays true after the commit of another transaction, even an empty one", () => {
   const lease = newLease();
   lease.transaction().delete("/x");
   commit(lease.transaction().delete("/y"));
   commit(lease.transaction());
-  expect(warningsFor(lease)).toHaveLength(1);
+  expect(hasUncommitted(lease)).toBe(true);
 });
 
-it("warnIfUncommitted() covers a view's transaction for that view and its lease, but not for another view", () => {
+it("hasUncommitted() covers a view's transaction for that view and its lease, but not for another view", () => {
   const lease = newLease();
   const [view, other] = [new RejectingView(lease), new BorrowedLease(lease)];
   const transaction = view.transaction().delete("/x");
-  expect([lease, view, other].map((each) => warningsFor(each).length)).toEqual([1, 1, 0]);
+  expect([lease, view, other].map(hasUncommitted)).toEqual([true, true, false]);
   commit(transaction);
-  expect([lease, view].flatMap(warningsFor)).toEqual([]);
+  expect([lease, view].map(hasUncommitted)).toEqual([false, false]);
 });
 
 it("a view accepts the transaction of an application's own lease", async () => {
