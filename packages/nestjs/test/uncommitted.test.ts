@@ -14,7 +14,9 @@ async function started(decorator: MethodDecorator) {
   const server = await EmbeddedServer.start();
   onTestFinished(() => server.close());
   const errors: unknown[] = [];
-  const logger = testLogger({ error: (_, fields) => void errors.push(fields?.["error"]) });
+  const logger = testLogger({
+    error: (_, fields) => void errors.push((fields as { error?: unknown } | undefined)?.error),
+  });
   class Books {
     async relay(lease: Lease = currentLease()): Promise<void> {
       lease.transaction().create("/relayed");
