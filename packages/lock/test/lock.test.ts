@@ -1,4 +1,4 @@
-import { describe, expect, it, onTestFinished, vi } from "vitest";
+import { describe, expect, it, vi } from "vitest";
 import { type LockOfAnyKind, lastToken } from "../../../test/support/any-lease.ts";
 import { rejection } from "../../../test/support/fake/turns.ts";
 import type { ZnodeTree } from "../../../test/support/fake/znode-tree.ts";
@@ -118,13 +118,8 @@ describe.each<[kind: string, subject: string, lockOf: (contender: Contender) => 
     expect(() => lease.assertHeld()).toThrow(`${subject} /l is no longer held`);
   });
 
-  it("run() logs a warning if the callback does not commit its transaction", async () => {
-    const warn = vi.spyOn(a.client.logger, "warn");
-    onTestFinished(() => warn.mockRestore());
-    await outcomeOf(
-      a,
-      lockOf(a).run((lease) => void lease.transaction().create("/x")),
-    );
-    expect(warn).toHaveBeenCalledWith(expect.stringContaining(`the callback of ${kind} /l returned`));
+  it("run() rejects if the callback does not commit its transaction", async () => {
+    const running = lockOf(a).run((lease) => void lease.transaction().create("/x"));
+    await expect(outcomeOf(a, running)).rejects.toThrow(`${kind} /l: a transaction has operations`);
   });
 });
