@@ -30,7 +30,7 @@ beforeEach(() => {
 describe("LatchTerm", () => {
   it("starts as ended if its lease is already lost", async () => {
     loss.abort(new LeaseLostError("gone", { reason: "node-deleted" }));
-    const late = new LatchTerm(lease(), "/l", { read: async () => null });
+    const late = new LatchTerm(lease(), "/l", { read: async () => ({ data: null, version: 0 }) });
     expect(late.signal.reason).toMatchObject({ reason: "node-deleted" });
     expect([late.isHeld, late.mustStop]).toEqual([false, true]);
     await late.ended;

@@ -31,14 +31,15 @@ describe.for(["before", "after"] as const)("proclaim() with a connection loss %s
     expect(data).toBe("third");
   });
 
-  it("is not retried if a later call may have been applied", async () => {
-    await proclaimedAfter(async (latch, server) => {
+  it("publishes its own data if the later call is aborted while it waits", async () => {
+    const data = await proclaimedAfter(async (latch, server) => {
       const controller = new AbortController();
       void server.failNext({ op: "multi", when }).settled.then(() => controller.abort());
       const calls = [latch.proclaim("first"), latch.proclaim("second", { signal: controller.signal })];
-      const unknown = { reason: { outcome: "unknown" } };
-      expect(await Promise.allSettled(calls)).toMatchObject([unknown, unknown]);
+      const aborted = { reason: { code: "ABORTED", outcome: "not-applied" } };
+      expect(await Promise.allSettled(calls)).toMatchObject([{ status: "fulfilled" }, aborted]);
     });
+    expect(data).toBe("first");
   });
 
   it("publishes its own data if the later call is rejected", async () => {
