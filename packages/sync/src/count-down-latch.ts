@@ -3,13 +3,16 @@ import {
   BadVersionError,
   type Client,
   ClosedError,
+  NoAuthError,
   NodeExistsError,
   NoNodeError,
+  readAcl,
   type Stat,
   systemRandom,
   type Znode,
 } from "@quorate/core";
 import {
+  attemptWhenConnected,
   backOff,
   callOptionNames,
   catchNoAuth,
@@ -31,6 +34,8 @@ import {
 } from "@quorate/core/internal";
 import { type CallOptions, ignoreNoNode, withDeadline } from "@quorate/core/recipe";
 import { CountMismatchError } from "./count-mismatch.ts";
+import { rankOf } from "./latch/count-down-order.ts";
+import { MarkerWatch, markerName, wasResetWhileOpen } from "./latch/missed-opening.ts";
 import { awaitSessionExpiry } from "./session-expiry.ts";
 import { SharedWait } from "./shared-wait.ts";
 import { WriteAttempts } from "./write-attempts.ts";
@@ -59,9 +64,8 @@ const countDownOptions: OptionNames<CountDownOptions> = defineCallOptions({ id: 
 
 export interface CountDown {
   /**
-   * The remaining count, read after this call has counted. 0 means that the latch is open. The read includes concurrent
-   * count-downs, so several calls can each return 0. It omits them if the client loses its read permission during the
-   * call.
+   * The remaining count just after this call's own count-down, so only one of the first `count` ids gets 0. It can be
+   * higher if the latch is reset or becomes unreadable during the call. If the id is `repeated`, the current count.
    */
   readonly count: number;
   /** Whether this id had already been counted, in which case this call changed nothing. */
@@ -72,9 +76,18 @@ export interface CountDown {
 interface LatchState {
   /** The remaining count. */
   readonly count: number;
-  /** Changes with every reset. */
-  readonly version: number;
-  readonly czxid: bigint;
+  /** Its `version` changes with every reset. */
+  readonly stat: Stat;
+}
+
+/** The result of a count-down's write. */
+interface Counted {
+  /** The czxid of the count-down. Undefined if its id had already been counted. */
+  readonly czxid: bigint | undefined;
+  /** The latch's state before the first attempt that may have been applied. */
+  readonly before: LatchState;
+  /** The latch's stat, from a read that was pipelined with the write. Undefined if that read failed. */
+  readonly after: Stat | undefined;
 }
 
 /** The state of the latch when a reset was sent. */
@@ -132,7 +145,7 @@ export class CountDownLatch {
    * server confirms the write. Counting down an open latch has no effect. After a timeout or an abort the call may
    * still have counted; pass an `id` to retry safely.
    *
-   * Several overlapping calls can each return a `count` of 0, so that result does not identify the last caller.
+   * The call that opens the latch returns a `count` of 0 and is not `repeated`. So does a surplus id after it.
    *
    * @throws CountMismatchError; InvalidArgumentError; TimeoutError, AbortedError; ServerError; ClosedError;
    *   ConnectionLossError with `outcome: "unknown"` if a response was lost and the latch was reset in the meantime
@@ -144,19 +157,15 @@ export class CountDownLatch {
     if (typeof id !== "string" || id === "" || id.includes("/")) {
       throw invalidArgument("id", 'a non-empty string without "/"', id, context);
     }
+    if (id === markerName) throw invalidArgument("id", "a name that is not reserved", id, context);
     const child = joinPath(this.path, id);
     validatePath(child, "countDown");
     return withCallerSignal(options, context, (inner) =>
       WriteAttempts.track(async (attempts) => {
         // A lagging server may have the count from before a reset.
         const before = await this.#retry(inner, () => this.#newestState(inner));
-        const repeated = await this.#countOnce(child, before, attempts, inner);
-        // NoAuthError would say that the call has not counted.
-        const after = await catchNoAuth(this.#retry(inner, () => this.#state(inner)));
-        return {
-          count: after === "unreadable" ? Math.max(0, before.count - (repeated ? 0 : 1)) : after.count,
-          repeated,
-        };
+        const counted = await this.#countOnce(child, before, attempts, inner);
+        return { count: await this.#countAfter(id, counted, inner), repeated: counted.czxid === undefined };
       }),
     );
   }
@@ -164,7 +173,7 @@ export class CountDownLatch {
   /**
    * Waits until the latch is open, and resolves immediately if it already is. Keeps waiting across transient errors and
    * session expiry, and always removes its watch. Creates the latch if it does not exist, or is deleted during the
-   * wait.
+   * wait. It also resolves if the latch opened during the wait and has been reset since.
    *
    * @throws CountMismatchError; TimeoutError, AbortedError; ServerError; ClosedError
    */
@@ -189,46 +198,63 @@ export class CountDownLatch {
 
   /** Checks the latch now and after every watch event. Retries transient errors, across sessions. */
   async #untilOpen(inner: CallOptions): Promise<void> {
+    // A lagging server could report an opening that was reset before this call.
+    let seen = await this.#retry(inner, () => this.#newestState(inner));
+    if (seen.count === 0) return;
     // One more check covers all events that arrive during a check.
     const watch = this.#client.watch(this.path, { mode: "children", signal: inner.signal, bufferSize: 1 });
-    // The second read is needed because the connected server may not have seen a reset yet.
-    const isOpen = async (): Promise<boolean> =>
-      (await this.#state(inner)).count === 0 && (await this.#newestState(inner)).count === 0;
+    let hasSeenMarker = false;
+    const marker = new MarkerWatch(this.path, () => {
+      hasSeenMarker = true;
+      void watch.close();
+    });
+    const hasOpened = async (): Promise<boolean> => {
+      await attemptWhenConnected(this.#client, inner.signal, (session) => marker.arm(session));
+      const latch = await this.#read(inner);
+      if (hasSeenMarker || wasResetWhileOpen(seen.stat, latch.stat, this.#initial)) return true;
+      const isNewer = latch.stat.czxid === seen.stat.czxid && latch.stat.version >= seen.stat.version;
+      seen = isNewer ? this.#stateOf(latch) : await this.#newestState(inner);
+      return seen.count === 0;
+    };
     try {
       // A read before the watch is armed could miss a change.
       await watch.ready;
-      if (await this.#retry(inner, isOpen)) return;
-      for await (const _ of watch) if (await this.#retry(inner, isOpen)) return;
+      if (await this.#retry(inner, hasOpened)) return;
+      for await (const _ of watch) if (await this.#retry(inner, hasOpened)) return;
     } finally {
+      marker.cancel();
       void watch.close();
     }
+    if (hasSeenMarker) return;
     inner.signal?.throwIfAborted();
     throw new ClosedError("the client was closed", { path: this.path });
   }
 
-  /** @returns whether this id had already been counted */
-  async #countOnce(child: string, initial: LatchState, attempts: WriteAttempts, inner: CallOptions): Promise<boolean> {
+  async #countOnce(child: string, initial: LatchState, attempts: WriteAttempts, inner: CallOptions): Promise<Counted> {
     const client = this.#client;
     const token = systemRandom.uuid();
     let before = initial;
     for (let failures = 0; ; ) {
       const { session } = client;
+      const creating = attempts.send(() => this.#create(child, token, before, inner));
+      // Pipelined, so that a slow caller still reads the latch before a waiter can reset it.
+      const reading = client.exists(this.path, inner).catch(() => undefined);
       try {
-        await attempts.send(() => this.#create(child, token, attempts.lost && before, inner));
-        return false;
+        return { czxid: await creating, before, after: await reading };
       } catch (error) {
         const { lost } = attempts;
-        if (lost !== undefined && (error instanceof NoNodeError || error instanceof BadVersionError)) throw lost;
-        if (error instanceof NoNodeError) {
+        if (error instanceof NoNodeError || error instanceof BadVersionError) {
+          if (lost !== undefined) throw lost;
           before = await this.#retry(inner, () => this.#state(inner));
         } else if (error instanceof NodeExistsError) {
-          if (lost === undefined) return true;
-          return !(await this.#hasToken(child, token, lost, inner));
+          const czxid = lost && (await this.#ownCzxid(child, token, lost, inner));
+          return { czxid, before, after: await reading };
         } else if (isTransientAcrossSessions(error)) {
           await backOff(client, error, failures++, inner.signal);
-          before = await this.#sameLatch(before, lost, inner);
-          // The first attempt has no version check. A server has now responded, so it is known whether that attempt's
-          // session has ended.
+          const now = await this.#sameLatch(before, lost, inner);
+          if (lost === undefined) before = now;
+          // The version check does not stop a late write in a recreated latch, and some drivers cannot send it. A
+          // server has now responded, so it is known whether the lost attempt's session has ended.
           if (lost === error) {
             await awaitSessionExpiry(client, session, inner.signal);
             await this.#sameLatch(before, lost, inner);
@@ -236,6 +262,22 @@ export class CountDownLatch {
         } else throw error;
       }
     }
+  }
+
+  /** The remaining count just after a count-down. */
+  async #countAfter(id: string, { czxid, before, after }: Counted, inner: CallOptions): Promise<number> {
+    const isSameRound = after?.mzxid === before.stat.mzxid;
+    if (czxid === undefined) return isSameRound ? this.#remaining(after.numChildren) : before.count;
+    if (isSameRound && (after.pzxid === czxid || before.count <= 1)) return this.#remaining(after.numChildren);
+    const ranking = () =>
+      attemptWhenConnected(this.#client, inner.signal, (session) => rankOf(session, this.path, id, czxid));
+    // NoAuthError would say that the call has not counted.
+    const rank = await catchNoAuth(this.#retry(inner, ranking));
+    return this.#remaining(typeof rank === "number" ? rank : before.stat.numChildren + 1);
+  }
+
+  #remaining(countDowns: number): number {
+    return Math.max(0, this.#initial - countDowns);
   }
 
   #retry<T>({ signal }: CallOptions, request: () => Promise<T>): Promise<T> {
@@ -250,38 +292,44 @@ export class CountDownLatch {
    */
   async #sameLatch(before: LatchState, lost: Error | undefined, inner: CallOptions): Promise<LatchState> {
     const now = await this.#retry(inner, () => this.#newestState(inner));
-    if (lost !== undefined && (now.version !== before.version || now.czxid !== before.czxid)) throw lost;
+    if (lost !== undefined && now.stat.mzxid !== before.stat.mzxid) throw lost;
     return now;
   }
 
   /**
-   * @param expected the state before a lost attempt. The latch may have been reset since it was last read. If the
-   *   driver supports transactions, a version check rules that out.
+   * If the driver supports transactions, a version check keeps a retry or a late write from counting after a reset.
+   *
+   * @returns the czxid of the count-down
    */
-  #create(child: string, token: string, expected: LatchState | undefined, inner: CallOptions): Promise<unknown> {
+  async #create(child: string, token: string, before: LatchState, inner: CallOptions): Promise<bigint> {
     const client = this.#client;
     const acl = this.#acl;
-    if (expected === undefined || !client.capabilities.has("transactions")) {
-      return client.create(child, token, { ...inner, acl });
+    if (!client.capabilities.has("transactions")) {
+      return (await client.create(child, token, { ...inner, acl })).stat.czxid;
     }
-    return client.transaction().check(this.path, expected.version).create(child, token, { acl }).commit(inner);
+    const transaction = client.transaction().check(this.path, before.stat.version).create(child, token, { acl });
+    const [, created] = await transaction.commit(inner);
+    if (created?.op !== "create") throw new TypeError("operation 1 of the transaction must be a create");
+    return created.stat.czxid;
   }
 
   #newestState(inner: CallOptions): Promise<LatchState> {
     return quorumRead(this.#client, this.path, inner, () => this.#state(inner));
   }
 
-  /** Whether the count-down holds this token, which means that this call created it. */
-  async #hasToken(child: string, token: string, lost: Error, inner: CallOptions): Promise<boolean> {
+  /** The czxid of the count-down if it holds this token, which means that this call created it. */
+  async #ownCzxid(child: string, token: string, lost: Error, inner: CallOptions): Promise<bigint | undefined> {
     const znode = await ignoreNoNode(catchNoAuth(this.#retry(inner, () => this.#client.get(child, inner))));
     // The latch was reset meanwhile.
     if (znode === undefined) throw lost;
     // A count-down that this client cannot read was created by another client.
-    return znode !== "unreadable" && decodeText(znode.data) === token;
+    return znode !== "unreadable" && decodeText(znode.data) === token ? znode.stat.czxid : undefined;
   }
 
   async #reset(attempts: WriteAttempts, inner: CallOptions): Promise<void> {
     const client = this.#client;
+    const marker = joinPath(this.path, markerName);
+    let mayCreate = true;
     let lost: ResetAttempt | undefined;
     for (let failures = 0; ; ) {
       let attempt: ResetAttempt | undefined;
@@ -293,12 +341,16 @@ export class CountDownLatch {
         const { stat } = latch;
         const transaction = client.transaction().set(this.path, String(this.#initial), { version: stat.version });
         for (const name of children) transaction.delete(joinPath(this.path, name));
+        const isOpen = children.length >= Number(decodeText(latch.data));
+        // The servers notify only the waiters that may read the marker.
+        if (isOpen && mayCreate) transaction.create(marker, null, { acl: readAcl }).delete(marker);
         attempt = { stat, children };
         await attempts.send(() => transaction.commit(inner));
         return;
       } catch (error) {
         if (error === attempts.lost) lost = attempt;
         if (isTransientAcrossSessions(error)) await backOff(client, error, failures++, inner.signal);
+        else if (error instanceof NoAuthError && mayCreate) mayCreate = false;
         else if (!(error instanceof BadVersionError || error instanceof NoNodeError)) throw error;
       }
     }
@@ -317,17 +369,19 @@ export class CountDownLatch {
     return found.every((child) => child === undefined || (child !== "unreadable" && child.czxid > stat.pzxid));
   }
 
-  /** @throws CountMismatchError */
   async #state(inner: CallOptions): Promise<LatchState> {
-    const { data, stat } = await this.#read(inner);
+    return this.#stateOf(await this.#read(inner));
+  }
+
+  /** @throws CountMismatchError */
+  #stateOf({ data, stat }: Znode): LatchState {
     const text = decodeText(data);
     if (text !== String(this.#initial)) {
       const found = /^\d{1,5}$/.test(text) ? text : "data that is not a count";
       const message = `expected the latch ${this.path} to have count ${this.#initial}, got ${found}`;
       throw new CountMismatchError(message, { op: "latch", path: this.path });
     }
-    const { version, czxid, numChildren } = stat;
-    return { count: Math.max(0, this.#initial - numChildren), version, czxid };
+    return { count: this.#remaining(stat.numChildren), stat };
   }
 
   /** Reads the latch's znode, and creates it if it is missing. */

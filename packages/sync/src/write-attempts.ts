@@ -12,10 +12,11 @@ export class WriteAttempts {
   }
 
   /** Sends one attempt. */
-  async send(write: () => Promise<unknown>): Promise<void> {
+  async send<T>(write: () => Promise<T>): Promise<T> {
     try {
-      await write();
+      const result = await write();
       this.#isConfirmed = true;
+      return result;
     } catch (error) {
       if (isResponseLost(error)) this.#lost ??= error as Error;
       throw error;

@@ -13,7 +13,10 @@ describe("a lost response followed by throttling", () => {
     await using client = await zookeeper.connect(fault.options);
     const latch = new CountDownLatch(client, "/throttled/latch", { count: 3 });
     await latch.count();
-    expect(await fault.during({ op: "create2" }, () => latch.countDown())).toEqual({ count: 2, repeated: false });
+    expect(await fault.during({ op: "multi", path: latch.path }, () => latch.countDown())).toEqual({
+      count: 2,
+      repeated: false,
+    });
   });
 
   test("increment() rejects with an unknown outcome", async ({ zookeeper }) => {
@@ -37,13 +40,13 @@ describe("a lost response followed by throttling", () => {
 });
 
 describe("a lost response followed by client.close()", () => {
-  test.for<[string, (client: Client) => Promise<unknown>]>([
-    ["Barrier.set()", (client) => new Barrier(client, "/closed-barrier").set()],
-    ["countDown()", (client) => new CountDownLatch(client, "/closed-latch", { count: 1 }).countDown()],
-  ])("%s rejects with an unknown outcome", async ([, write], { zookeeper }) => {
+  test.for<[string, "create2" | "multi", (client: Client) => Promise<unknown>]>([
+    ["Barrier.set()", "create2", (client) => new Barrier(client, "/closed-barrier").set()],
+    ["countDown()", "multi", (client) => new CountDownLatch(client, "/closed-latch", { count: 1 }).countDown()],
+  ])("%s rejects with an unknown outcome", async ([, op, write], { zookeeper }) => {
     await using client = await zookeeper.connect();
     await new CountDownLatch(client, "/closed-latch", { count: 1 }).count();
-    zookeeper.server?.failNext({ when: "after", op: "create2" });
+    zookeeper.server?.failNext({ when: "after", op, path: /^(?!.*_sync_)/ });
     const failure = failureOf(write(client));
     for await (const state of client.states()) if (state === "suspended") break;
     await client.close();

@@ -3,7 +3,7 @@ import { simulate } from "@quorate/testing/simulation";
 import { expect, test } from "vitest";
 import { connected, quick } from "../support/connected.ts";
 
-test("CountDownLatch.wait() uses only a child watch on ZooKeeper 3.4, which wchp does not list, and still resolves", async () => {
+test("CountDownLatch.wait() watches the latch only with a child watch on ZooKeeper 3.4, and still resolves", async () => {
   await simulate({ runs: 5 }, async (world) => {
     const zookeeper = world.ensemble({ ...quick, members: 1, version: "3.4.13" });
     const latchOf = async (): Promise<CountDownLatch> =>
@@ -17,7 +17,7 @@ test("CountDownLatch.wait() uses only a child watch on ZooKeeper 3.4, which wchp
     });
     await world.run("3s");
     const { data, children } = zookeeper.member(1).state.watches;
-    expect([data.byPath.size, [...children.byPath.keys()]]).toEqual([0, ["/latch"]]);
+    expect([data.byPath.has("/latch"), [...children.byPath.keys()]]).toEqual([false, ["/latch"]]);
     world.process("worker", async () => (await latchOf()).countDown());
     await world.run("3s");
     expect(passed).toBe(true);

@@ -1,8 +1,9 @@
 import { type Client, connect } from "@quorate/core";
 import { Barrier, CountDownLatch } from "@quorate/sync";
 import { type SimulatedEnsemble, simulate, type World } from "@quorate/testing/simulation";
-import { expect, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import type { SimulatedWorld } from "../../../packages/testing/src/simulation/world.ts";
+import { beforeNextCommit } from "../../support/client/before-next-commit.ts";
 import { beforeNextDelete } from "../../support/client/before-next-delete.ts";
 
 const connected = (): Promise<Client> => connect("zk1:2181", { sessionTimeoutMs: 10_000 });
@@ -21,11 +22,7 @@ function holdBack(world: World, zookeeper: SimulatedEnsemble, client: Client): v
 
 /** `countDown()` syncs and reads first. Its create is the request that has to hang. */
 function holdBackCreate(world: World, zookeeper: SimulatedEnsemble, client: Client): void {
-  const create = client.create.bind(client);
-  vi.spyOn(client, "create").mockImplementationOnce((...args) => {
-    holdBack(world, zookeeper, client);
-    return create(...args);
-  });
+  beforeNextCommit(client, async () => holdBack(world, zookeeper, client));
 }
 
 async function behindSilence(world: World, isSet: boolean) {

@@ -106,7 +106,10 @@ for (const [faults, kinds] of destructive) {
             for (const id of lost) assert.ok(names.includes(id), `${id} is not a member`);
             if (world.now > calmMs && lost.length === 0) rounds.set(name, (rounds.get(name) ?? 0) + 1);
           } catch (error) {
-            if (!(QuorateError.isQuorateError(error) && ["LEASE_LOST", "TIMEOUT"].includes(error.code))) throw error;
+            if (
+              !(QuorateError.isQuorateError(error) && ["LEASE_LOST", "ROUND_UNKNOWN", "TIMEOUT"].includes(error.code))
+            )
+              throw error;
           }
         }
       });

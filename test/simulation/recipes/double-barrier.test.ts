@@ -37,7 +37,7 @@ scenario("DoubleBarrier members enter together and keep completing rounds", 15, 
           for (const id of lost) assert.ok(names.includes(id), `${id} is not a member`);
           if (world.now > storm.until && lost.length === 0) rounds.set(name, (rounds.get(name) ?? 0) + 1);
         } catch (error) {
-          if (!QuorateError.isQuorateError(error) || error.code !== "LEASE_LOST") throw error;
+          if (!QuorateError.isQuorateError(error) || !["LEASE_LOST", "ROUND_UNKNOWN"].includes(error.code)) throw error;
         }
       }
     });

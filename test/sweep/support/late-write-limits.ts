@@ -10,18 +10,13 @@ const afterClose: readonly Moment[] = ["aborted", "idle"];
 
 /**
  * The effects of late writes that guarantees.md states as limits. Add none that it does not state. The scenarios do not
- * reach its other limits, such as an older `proclaim()` that wins.
+ * reach its other limits.
  */
 const limits: Readonly<Record<string, Limit>> = {
   "a barrier's set() takes effect again": {
     scenario: /^Barrier$/,
     moments: ["idle"],
     violation: /^the late write creates \/deep\/barrier$/,
-  },
-  "a count-down counts after a reset()": {
-    scenario: /^CountDownLatch$/,
-    moments: ["idle"],
-    violation: /^the late write creates \/deep\/latch\/./,
   },
   "a STATIC registration stays after close()": {
     scenario: /^ServiceRegistry with an instance that an operator drains$/,

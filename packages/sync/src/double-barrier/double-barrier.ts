@@ -54,8 +54,8 @@ export interface BarrierRound {
   /** The ids of members that disappeared without leaving, because their session ended or their znode was deleted. */
   readonly lost: readonly string[];
   /**
-   * Members whose outcome is unknown: Curator and kazoo members, by znode name, or all members if the end of the round
-   * was not recorded.
+   * Curator and kazoo members, by znode name, because they do not record that they leave. If one of them ended the
+   * round, also the ids of the members that this one did not see leave.
    */
   readonly unknown: readonly string[];
 }
@@ -136,8 +136,9 @@ export class DoubleBarrier {
    * Leaves, and waits until all members of the round have left or died. After a timeout or an abort this member has
    * still left, but no longer waits for the others. Members leave one at a time, so a large round takes longer to end.
    *
-   * @throws LeaseLostError if this member was lost while inside, which the others see in `lost`; TimeoutError,
-   *   AbortedError; InvalidArgumentError if it has not entered; ServerError; ClosedError
+   * @throws LeaseLostError if this member was lost while inside, which the others see in `lost`; RoundUnknownError if
+   *   the round's record is gone and members may have died; TimeoutError, AbortedError; InvalidArgumentError if it has
+   *   not entered; ServerError; ClosedError
    */
   async leave(options: CallOptions = {}): Promise<BarrierRound> {
     const context = { op: "leave", path: this.path };

@@ -2,6 +2,7 @@ import { LeaseLostError, ServerError, type Session } from "@quorate/core";
 import { backoffMs, DeletionWatch, deleteOwnNode, pause, waitForDeletion } from "@quorate/core/internal";
 import { retryAcrossSessions, retryInSession } from "@quorate/core/recipe";
 import type { Entered } from "./enter.ts";
+import { RoundUnknownError } from "./round-unknown.ts";
 import {
   type BarrierContext,
   type BarrierState,
@@ -83,8 +84,9 @@ function nextLeaveStep(
  * Leaves, and unless `waits` is false, waits until all members have left. Once the member has recorded that it is
  * leaving, session expiry no longer matters.
  *
- * @returns the result of the round. If it was not recorded, members that were not seen to leave are listed as unknown.
- * @throws LeaseLostError if the member was no longer inside; the signal's reason; a permanent server error; ClosedError
+ * @returns the result of the round
+ * @throws LeaseLostError if the member was no longer inside; RoundUnknownError, only if it waits; the signal's reason;
+ *   a permanent server error; ClosedError
  */
 export async function leave(
   barrier: BarrierContext,
@@ -106,7 +108,7 @@ export async function leave(
       if (step.kind === "over") {
         // readState() reads the recorded endings first, so they may predate the last member's exit. Read once more.
         const isSure = step.ending !== undefined || hasReadAgain || !waits;
-        if (isSure) return step.ending ?? unrecordedEnding(withLeft(roster, entered.name));
+        if (isSure) return step.ending ?? unrecordedEnding(barrier, withLeft(roster, entered.name), waits);
         hasReadAgain = true;
         continue;
       }
@@ -129,8 +131,13 @@ export async function leave(
   }
 }
 
-function unrecordedEnding(roster: Roster): RoundEnding {
+/** @throws RoundUnknownError if the round must have had a record, and a member was not seen to leave */
+function unrecordedEnding({ path }: BarrierContext, roster: Roster, waits: boolean): RoundEnding {
   const ending = endingOf(roster);
+  const unseen = Object.values(ending.lost);
+  // Curator and kazoo members end a healthy round without a record.
+  const hasGuests = Object.keys(roster.guests).length > 0;
+  if (waits && unseen.length > 0 && !hasGuests) throw new RoundUnknownError(path, unseen);
   return { ...ending, lost: {}, unknown: { ...ending.lost, ...ending.unknown } };
 }
 

@@ -25,7 +25,7 @@ describe("CountDownLatch", () => {
     const latch = latchOf(client);
     let opened = 0;
     const waiting = [latch, latchOf(other), latch].map((waiter) => waiter.wait().then(() => ++opened));
-    await eventually(() => zookeeper.server?.leaks().watches.length === 2);
+    await eventually(() => zookeeper.server?.leaks().watches.length === 4);
     expect(await latchOf(other).countDown()).toEqual({ count: 1, repeated: false });
     expect([await latch.count(), opened]).toEqual([1, 0]);
     expect(await latch.countDown()).toEqual({ count: 0, repeated: false });
@@ -76,7 +76,7 @@ describe("CountDownLatch", () => {
     expect(await failureOf(latch.wait({ timeoutMs: 5 }))).toMatchObject({ code: "TIMEOUT" });
     const controller = new AbortController();
     const failure = failureOf(latch.wait({ signal: controller.signal }));
-    await eventually(() => zookeeper.server?.leaks().watches.length === 1);
+    await eventually(() => zookeeper.server?.leaks().watches.length === 2);
     controller.abort(new Error("enough"));
     expect(await failure).toMatchObject({ code: "ABORTED", cause: new Error("enough") });
     await eventually(() => zookeeper.server?.leaks().watches.length === 0);
@@ -91,7 +91,7 @@ describe("CountDownLatch", () => {
     const waiting = latchOf(client, 3).wait();
     const watchedBy = (): unknown => zookeeper.server?.leaks().watches.map(({ sessionId }) => sessionId);
     const isWatched = (): boolean => {
-      expect(watchedBy()).toEqual([client.session.id]);
+      expect(watchedBy()).toEqual([client.session.id, client.session.id]);
       return true;
     };
     await eventually(isWatched);
@@ -113,8 +113,7 @@ describe("CountDownLatch", () => {
   });
 
   test.for([
-    ["before", "create2"],
-    ["after", "create2"],
+    ["before", "multi"],
     ["before", "getData"],
     ["after", "multi"],
   ] as const)("countDown() counts once if the connection drops %s a %s request", async ([when, op], { zookeeper }) => {
@@ -145,7 +144,7 @@ describe("CountDownLatch", () => {
       await using other = await zookeeper.connect();
       const latch = latchOf(client, 5);
       await latch.count();
-      const drop = zookeeper.server?.failNext({ when: "after", op: "create2" });
+      const drop = zookeeper.server?.failNext({ when: "after", op: "multi", path });
       const failure = failureOf(latch.countDown());
       await drop?.settled;
       await change(other);
@@ -161,10 +160,44 @@ describe("CountDownLatch", () => {
     await using other = await zookeeper.connect();
     const latch = latchOf(client, 5);
     await latch.count();
-    beforeNextCommit(client, () => latchOf(other, 5).reset());
-    zookeeper.server?.failNext({ when: "after", op: "create2" });
+    beforeNextCommit(client, async () => beforeNextCommit(client, () => latchOf(other, 5).reset()));
+    zookeeper.server?.failNext({ when: "after", op: "multi", path });
     expect(await failureOf(latch.countDown())).toMatchObject({ code: "CONNECTION_LOSS", outcome: "unknown" });
     expect(await latch.count()).toBe(5);
+  });
+
+  test("overlapping countDown() calls of several clients each return their own count", async ({ zookeeper }) => {
+    const clients = await Promise.all([1, 2, 3, 4].map(() => zookeeper.connect()));
+    const latch = latchOf(clients[0] as Client, 12);
+    for (const _ of [1, 2]) {
+      await latch.reset();
+      const calls = clients.flatMap((client, index) =>
+        ["a", "b", "c"].map((id) => latchOf(client, 12).countDown({ id: `${id}${index}` })),
+      );
+      const counts = (await Promise.all(calls)).map(({ count }) => count);
+      expect(counts.sort((one, other) => one - other)).toEqual([...calls.keys()]);
+    }
+    await Promise.all(clients.map((client) => client.close()));
+  });
+
+  test("countDown() omits later count-downs from its count if its response is lost", async ({ zookeeper }) => {
+    await using client = await zookeeper.connect();
+    await using other = await zookeeper.connect();
+    await latchOf(other, 3).countDown();
+    const drop = zookeeper.server?.failNext({ when: "after", op: "multi", path });
+    const counting = latchOf(client, 3).countDown();
+    await drop?.settled;
+    expect(await latchOf(other, 3).countDown()).toEqual({ count: 0, repeated: false });
+    expect(await counting).toEqual({ count: 1, repeated: false });
+  });
+
+  test("countDown() counts after a reset that precedes its write", async ({ zookeeper }) => {
+    await using client = await zookeeper.connect();
+    await using other = await zookeeper.connect();
+    await latchOf(other).countDown();
+    beforeNextCommit(client, () => latchOf(other).reset());
+    expect(await latchOf(client).countDown()).toEqual({ count: 1, repeated: false });
+    expect(await other.children(path)).toHaveLength(1);
   });
 
   test("rejects an invalid path, count or id", async ({ zookeeper }) => {
@@ -172,7 +205,7 @@ describe("CountDownLatch", () => {
     const invalid = expect.objectContaining({ code: "INVALID_ARGUMENT" });
     for (const count of [0, -1, 1.5, Number.NaN, 10_001]) expect(() => latchOf(client, count)).toThrow(invalid);
     expect(() => new CountDownLatch(client, "latch", { count: 1 })).toThrow(invalid);
-    for (const id of ["", "a/b", "..", "."])
+    for (const id of ["", "a/b", "..", ".", "_quorate_opened_"])
       expect(await failureOf(latchOf(client).countDown({ id }))).toEqual(invalid);
   });
 });
