@@ -24,7 +24,7 @@ function lease(): NodeLease {
 beforeEach(() => {
   loss = new AbortController();
   releases = 0;
-  term = new LatchTerm(lease(), "/l", { read: async () => null });
+  term = new LatchTerm(lease(), "/l", { read: async () => ({ data: null, version: 0 }) });
 });
 
 describe("LatchTerm", () => {
