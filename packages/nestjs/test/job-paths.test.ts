@@ -39,6 +39,17 @@ test.each([
   expect(server.leaks().sessions).toHaveLength(1);
 });
 
+test.each([
+  [{ cron: "0 9 * * *", timeZone: "BST" }, "Europe/London"],
+  [{ cron: "0 9 * * ? *" }, "not a year at the end"],
+])("startup fails if @RunOnSchedule() has the spec %o", async (spec, remedy) => {
+  class Report {
+    @RunOnSchedule("/job", spec)
+    async send(): Promise<void> {}
+  }
+  await expect(start({ providers: [Report] })).rejects.toMatchObject(invalid(remedy));
+});
+
 test("startup accepts a leader at the path of a locked method that is overridden without a lock", async () => {
   class Unlocked extends Locked {
     override async update(): Promise<void> {}

@@ -13,7 +13,8 @@ import { instant } from "./wall-clock.ts";
 export interface ScheduleSpec {
   /**
    * A cron expression with five fields, minutes first. A sixth field at the start is seconds, and a seventh at the end
-   * is years. `@hourly`, `@daily`, `@weekly`, `@monthly` and `@yearly` are also accepted.
+   * is years. `@hourly`, `@daily`, `@weekly`, `@monthly` and `@yearly` are also accepted. `?` means `*`, and is valid only
+   * as the day or the weekday.
    *
    * An expression with a wildcard or a step in its hours, minutes or seconds runs whenever the local time matches. So
    * `0-59/20 2 * * *` has no run on the day on which daylight saving time skips the 02:00 hour, and six runs on the day
@@ -25,7 +26,7 @@ export interface ScheduleSpec {
   readonly cron?: string | undefined;
   /**
    * The IANA time zone of the cron expression, such as `Europe/Berlin`. Default `UTC`, because machines may have
-   * different local time zones.
+   * different local time zones. An abbreviation such as `BST` or `EST` is invalid.
    */
   readonly timeZone?: string | undefined;
   /**
@@ -77,10 +78,36 @@ export function normalizeSpec({ cron, timeZone, every }: ScheduleSpec, context: 
     throw new InvalidArgumentError('option "timeZone" requires "cron" and cannot be used with "every"', context);
   }
   const spec = every === undefined ? { cron: collapseWhitespace(cron), timeZone: timeZone ?? "UTC" } : { every };
+  // Earlier releases stored such specs, so `timesOf()` accepts them.
+  if (spec.cron !== undefined) {
+    checkTimeZone(spec.timeZone, context);
+    checkQuestionMarks(spec.cron, context);
+  }
   if (timesOf(spec, context).after(-1) === undefined) {
     throw new InvalidArgumentError(`cron ${describeValue(cron)} matches no date since 1970`, context);
   }
   return spec;
+}
+
+/** The short names that mean what they seem to. ICU reads `BST` as Bangladesh, and `EST` has no daylight saving time. */
+const shortZoneNames = /^(?:UTC|GMT|UCT|Zulu|CET|EET|MET|WET|GB|NZ|PRC|ROC|ROK|Cuba|Eire|Iran)$/i;
+
+function checkTimeZone(timeZone: string, context: SpecContext): void {
+  if (typeof timeZone !== "string" || !/^[a-z]{2,4}$/i.test(timeZone) || shortZoneNames.test(timeZone)) return;
+  throw invalidArgument("timeZone", "a name such as Europe/London, not an abbreviation", timeZone, context);
+}
+
+/** A `?` in another field shows that the expression is of a dialect whose sixth field is the year, such as EventBridge's. */
+function checkQuestionMarks(cron: string, context: SpecContext): void {
+  const fields = cron.split(" ");
+  if (fields.length < 5 || fields.length > 7) return;
+  const day = fields.length === 5 ? 2 : 3;
+  const weekday = day + 2;
+  if (fields.every((field, index) => index === day || index === weekday || !field.includes("?"))) return;
+  throw new InvalidArgumentError(
+    `cron may have "?" only as the day or the weekday, got ${describeValue(cron)}; a sixth field is seconds at the start, not a year at the end, so remove a year, or write "*" for "?"`,
+    context,
+  );
 }
 
 function collapseWhitespace(cron: unknown): string {

@@ -97,6 +97,13 @@ describe("a schedule spec", () => {
     [{ cron: "@reboot" }, "@reboot"],
     [{ cron: "0 3 * * *", timeZone: "Europe/Bärlin" }, "Europe/Bärlin"],
     [{ cron: "0 3 * * *", timeZone: "" }, "time zone"],
+    [{ cron: "0 3 * * *", timeZone: "BST" }, 'such as Europe/London, not an abbreviation, got "BST"'],
+    [{ cron: "0 3 * * *", timeZone: "est" }, 'not an abbreviation, got "est"'],
+    [{ cron: "0 3 * * *", timeZone: "CEST" }, 'not an abbreviation, got "CEST"'],
+    [{ cron: "0 9 * * ? *" }, "a sixth field is seconds at the start, not a year at the end"],
+    [{ cron: "0 8 ? * 2 *" }, 'may have "?" only as the day or the weekday'],
+    [{ cron: "? 3 * * *" }, 'may have "?" only as the day or the weekday'],
+    [{ cron: "0 0 3 * * * ?" }, 'may have "?" only as the day or the weekday'],
     [{ cron: "0 0 30 2 *" }, "matches no date"],
   ])("normalizeSpec() rejects %o", (spec, message) => {
     expect(() => normalizeSpec(spec, context)).toThrow(
@@ -106,6 +113,24 @@ describe("a schedule spec", () => {
 
   it("normalizeSpec() accepts a cron expression whose year has passed, which has no next run", () => {
     expect(nextRuns(normalizeSpec({ cron: "0 0 3 1 1 * 2020" }, context), 1)).toEqual([]);
+  });
+
+  it.each(["UTC", "utc", "GMT", "Zulu", "CET", "NZ", "Cuba", "Japan", "EST5EDT"])(
+    "normalizeSpec() accepts the time zone %s",
+    (timeZone) => {
+      expect(normalizeSpec({ cron: "0 3 * * *", timeZone }, context)).toMatchObject({ timeZone });
+    },
+  );
+
+  it.each(["0 9 ? * 1", "0 9 1 * ?", "0 0 9 ? * MON", "0 0 9 1 * ?", "0 0 9 ? * MON *"])(
+    "normalizeSpec() accepts the question mark in %s",
+    (cron) => {
+      expect(normalizeSpec({ cron }, context)).toMatchObject({ cron });
+    },
+  );
+
+  it("nextRuns() accepts a stored spec with an abbreviated time zone and a question mark as the month", () => {
+    expect(nextRuns({ cron: "0 9 * * ? *", timeZone: "EST" }, 1)).toHaveLength(1);
   });
 
   it("normalizeSpec() collapses whitespace and adds the default time zone", () => {

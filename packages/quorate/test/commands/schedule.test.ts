@@ -121,6 +121,8 @@ test.each([
   [["/none", "--every", "1h"], 2, "no command to run"],
   [["/none", "--", "true"], 2, 'either "cron" or "every"'],
   [["/none", "--cron", "0 25 * * *", "--", "true"], 2, "25"],
+  [["/none", "--cron", "0 9 * * *", "--time-zone", "BST", "--", "true"], 2, "Europe/London"],
+  [["/none", "--cron", "0 9 * * ? *", "--", "true"], 2, "not a year at the end"],
 ])("schedule %j exits with status %i", async (args, status, message) => {
   const called = await call(["schedule", ...args], server);
   expect(called).toMatchObject({ status, stderr: expect.stringContaining(message) });
