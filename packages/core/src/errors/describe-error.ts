@@ -1,3 +1,4 @@
+import { redactUrls } from "@quorate/protocol";
 import { isError } from "../runtime/realm.ts";
 import { ignoreError } from "./ignore-error.ts";
 
@@ -15,7 +16,7 @@ const knownFields = ["name", "message", "code", "status", "statusCode", "statusT
 
 /**
  * Describes any thrown value in at most `maxLength` UTF-16 code units, as `message (code) [member; member]: cause`.
- * An object without a message is described by its `knownFields` alone.
+ * An object without a message is described by its `knownFields` alone. URLs lose their credentials.
  * A long description is shortened in each of its parts, so that it keeps the root cause. Never throws.
  */
 export function describeError(error: unknown, maxLength: number): string {
@@ -60,9 +61,9 @@ function describeChain(error: unknown, maxLength: number, traversal: Traversal, 
 }
 
 function describeLink(value: unknown, maxLength: number, traversal: Traversal, depth: number): Part {
-  const summary = summaryOf(value, maxLength);
+  const summary = redact(summaryOf(value, maxLength));
   const code = read(value, "code");
-  const codeText = typeof code === "string" || typeof code === "number" ? String(code) : "";
+  const codeText = typeof code === "string" || typeof code === "number" ? redact(String(code)) : "";
   // The number of a DOMException is a legacy alias of its name.
   const hasCode =
     codeText !== "" && ignoreError(() => Object.prototype.toString.call(value)) !== "[object DOMException]";
@@ -86,6 +87,11 @@ function describeLink(value: unknown, maxLength: number, traversal: Traversal, d
   };
 }
 
+/** Comes before any truncation, which could remove the `@` that marks a password. A huge string can overflow a pattern. */
+function redact(text: string): string {
+  return ignoreError(() => redactUrls(text)) ?? "…";
+}
+
 function summaryOf(value: unknown, maxLength: number): string {
   if (Object(value) !== value) return String(value);
   const message = read(value, "message");
@@ -104,7 +110,7 @@ function knownFieldsOf(value: unknown, maxLength: number): string | undefined {
   const entries = knownFields.flatMap((key): [string, string | number][] => {
     const field = read(value, key);
     if (typeof field === "number") return [[key, field]];
-    return typeof field === "string" && field !== "" ? [[key, field.slice(0, Math.max(0, maxLength))]] : [];
+    return typeof field === "string" && field !== "" ? [[key, redact(field).slice(0, Math.max(0, maxLength))]] : [];
   });
   return entries.length === 0 ? undefined : JSON.stringify(Object.fromEntries(entries));
 }

@@ -4,7 +4,7 @@
  */
 
 import type { Client } from "@quorate/core";
-import { fieldsOf, invalidArgument, joinPath, truncate, tryParseJson } from "@quorate/core/internal";
+import { fieldsOf, invalidArgument, joinPath, redactUrls, truncate, tryParseJson } from "@quorate/core/internal";
 import { type CallOptions, type ErrorContext, ignoreNoNode } from "@quorate/core/recipe";
 import { type ItemName, recordToken } from "./item-name.ts";
 import type { Layout } from "./layout.ts";
@@ -24,7 +24,7 @@ export function checkReason(reason: unknown, context: ErrorContext): void {
 
 /** JSON, because UTF-8 alone would change an unpaired surrogate. */
 export function encodeDetails({ reason, key }: Details): Uint8Array {
-  return Buffer.from(JSON.stringify({ reason: reason && truncate(reason, maxReasonLength), key }));
+  return Buffer.from(JSON.stringify({ reason: reason && truncate(redactUrls(reason), maxReasonLength), key }));
 }
 
 /** Ignores invalid data, so that a damaged record does not hide its item. */

@@ -11,6 +11,7 @@ describe("failed.list() returns the reason", () => {
   test.for([
     ["any Unicode", "a/b\n\u0000 \ud800 日本 😀", "a/b\n\u0000 \ud800 日本 😀"],
     ["an empty string", "", ""],
+    ["a URL, which loses its credentials", "GET https://app:s3cret@example.org/a", "GET https://...@example.org/a"],
     ["no reason", undefined, undefined],
     ["a long reason, which is truncated between characters", "😀".repeat(1_000_000), `${"😀".repeat(511)}…`],
   ])("of deadLetter() with %s", async ([, reason, expected]) => {
