@@ -137,6 +137,26 @@ describe.for(compilers)("TypeScript %s", (version) => {
     await compile(version, schemas + program);
   });
 
+  test("gives a queue's items the JSON form of its type, unless it has a schema", async () => {
+    const program = `
+      import { type Client, type JsonForm, Queue } from "@quorate/sync";
+      import * as z from "zod";
+
+      declare const client: Client;
+      interface Job { due: Date; steps: Job[] }
+      const plain: Queue<JsonForm<Job>, Job> = new Queue<Job>(client, "/jobs");
+      await plain.put({ due: new Date(), steps: [] });
+      // @ts-expect-error
+      await new Queue<Job>(client, "/jobs").run(({ value }) => value.steps[0]?.due.getTime());
+      const schema = z.object({ due: z.coerce.date() });
+      await new Queue(client, "/jobs", { schema }).run(({ value }) => value.due.getTime());
+      await new Queue<{ due: Date }>(client, "/jobs", { schema: schema as z.ZodType<{ due: Date }, { due: Date }> })
+        .run(({ value }) => value.due.getTime());
+      export class Mail extends Queue<{ to: string }> {}
+    `;
+    await compile(version, program);
+  });
+
   test("rejects a payload of the wrong type in register() and update()", async () => {
     const calls = [
       "plain.register({ name, schema, payload: { zone: 1 } })",

@@ -24,6 +24,8 @@ const abbreviations = [
   "Origin",
   "NodeOrigin",
   "TreeOrigin",
+  "Parsed",
+  "QueueConstructor",
 ];
 
 const isInModeLock = ({ parent }: ts.Node): boolean =>

@@ -21,7 +21,7 @@ async function started<Value>(
   const queue = new Queue<Value>(observer, path);
   await queue.putMany(values);
   const stop = new AbortController();
-  const running = new Queue<Value>(client, path, { maxAttempts }).run(callback, {
+  const running = new Queue<Value, Value>(client, path, { maxAttempts }).run(callback, {
     backoff,
     signal: stop.signal,
     ...options,
