@@ -96,7 +96,7 @@ describe.concurrent("after a failure of its own work,", () => {
     const queue = new Queue(stage.client, "/queues/invoices");
     await queue.put({ id: "last" });
     await using running = await start(blocks.consume, stage, failOnce("last"));
-    await eventually(async () => (await queue.stats()).delayed === 1);
+    await eventually(async () => (await queue.list()).some(({ dueMs }) => dueMs !== undefined));
     expect(await running.result).toMatchObject({ status: 0, stdout: "last\n" });
     expect(await queue.stats()).toEqual({ ready: 0, delayed: 0, claimed: 0, failed: 0 });
   });

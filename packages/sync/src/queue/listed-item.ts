@@ -62,43 +62,59 @@ export function decodeConsumerId(data: Uint8Array | null): string | undefined {
 /** The limit on the estimated size of all decoded values of one listing. */
 const maxListedBytes = 64 * 1024 * 1024;
 
+/** The number of items that a listing reads concurrently. */
+const batchItems = 100;
+
+interface Listing<Value, Extra> {
+  readonly directory: string;
+  readonly items: readonly ItemName[];
+  readonly limit: number;
+  readonly format: Format<Value>;
+  /** Reads further fields of an item. Its requests are sent before the read of the item. */
+  readonly readExtra: (item: ItemName) => Promise<Extra>;
+}
+
 /**
- * Reads and decodes items. The result has undefined for an item that is gone.
+ * Reads and decodes the first `limit` items, in batches. Omits an item that is gone.
  *
- * @throws TooLargeError if the decoded values together exceed the limit
+ * @throws TooLargeError if the decoded values together exceed `maxListedBytes`
  */
-export async function readItems<Value>(
+export async function readItems<Value, Extra extends object>(
   client: Client,
-  directory: string,
-  items: readonly ItemName[],
-  format: Format<Value>,
+  { directory, items, limit, format, readExtra }: Listing<Value, Extra>,
   callOptions: CallOptions,
-): Promise<(SeenItem<Value> | undefined)[]> {
-  const znodes = await Promise.all(
-    items.map(({ name }) => ignoreNoNode(client.get(joinPath(directory, name), callOptions))),
-  );
-  const seen: (SeenItem<Value> | undefined)[] = [];
+): Promise<(SeenItem<Value> & Extra)[]> {
+  const read = async (item: ItemName) => {
+    const path = joinPath(directory, item.name);
+    const [extra, znode] = await Promise.all([readExtra(item), ignoreNoNode(client.get(path, callOptions))]);
+    return { item, extra, znode };
+  };
+  const first = items.slice(0, limit);
+  const seen: (SeenItem<Value> & Extra)[] = [];
   const size = new DecodedSize(Number.POSITIVE_INFINITY);
-  for (const [index, item] of items.entries()) {
-    const znode = znodes[index];
-    const decoded = znode && (await format.read(znode.data));
-    const value = decoded?.kind === "value" ? decoded.value : undefined;
-    if (!ArrayBuffer.isView(value)) size.addValue(value);
-    if (size.bytes > maxListedBytes) {
-      const message = `list ${directory}: the decoded values exceed ${maxListedBytes} bytes; pass a limit of at most ${index}`;
-      throw new TooLargeError(message, { op: "list", path: directory });
-    }
-    seen.push(
-      znode && {
+  for (let start = 0; start < first.length; start += batchItems) {
+    for (const { item, extra, znode } of await Promise.all(first.slice(start, start + batchItems).map(read))) {
+      if (znode === undefined) continue;
+      const decoded = await format.read(znode.data);
+      const value = decoded.kind === "value" ? decoded.value : undefined;
+      // Raw data cannot grow beyond its znode's size, so a limit on the items also bounds it.
+      if (value !== undefined && !ArrayBuffer.isView(value)) size.addValue(value);
+      else if (limit === Number.POSITIVE_INFINITY) size.add(znode.stat.dataLength);
+      if (size.bytes > maxListedBytes) {
+        const message = `list ${directory}: the decoded values exceed ${maxListedBytes} bytes; pass a limit of at most ${seen.length}`;
+        throw new TooLargeError(message, { op: "list", path: directory });
+      }
+      seen.push({
         id: itemId(item, znode.stat),
         jobId: jobIdOf(item, znode.stat),
         priority: item.priority,
         attempts: attemptsSoFar(item, znode.stat),
         value,
-        isValid: decoded?.kind === "value",
+        isValid: decoded.kind === "value",
         data: znode.data,
-      },
-    );
+        ...extra,
+      });
+    }
   }
   return seen;
 }
@@ -121,19 +137,15 @@ export async function listItems<Value>(
   const nowMs = clock.isFresh ? clock.earliestMs : wallClockMs();
   const rank = ({ name, dueMs = 0 }: ItemName): number => (claimed.has(name) ? -1 : dueMs > nowMs ? dueMs : 0);
   const items = names.map(parseItemName).filter((item) => item !== undefined);
-  const first = items.sort((a, b) => rank(a) - rank(b) || compareItems(a, b)).slice(0, limit);
-  const [records, seen, holders] = await Promise.all([
-    Promise.all(first.map((item) => readDetails(client, keyRecordPath(layout, item), callOptions))),
-    readItems(client, layout.items, first, format, callOptions),
-    Promise.all(
-      first.map(async (item) =>
-        claimed.has(item.name) ? holderOf(client, claimPath(layout, item), callOptions) : undefined,
-      ),
-    ),
-  ]);
-  return seen.flatMap((item, index) =>
-    item ? { ...item, ...records[index], dueMs: first[index]?.dueMs, holder: holders[index] } : [],
-  );
+  items.sort((a, b) => rank(a) - rank(b) || compareItems(a, b));
+  const readExtra = async (item: ItemName) => {
+    const [record, holder] = await Promise.all([
+      readDetails(client, keyRecordPath(layout, item), callOptions),
+      claimed.has(item.name) ? holderOf(client, claimPath(layout, item), callOptions) : undefined,
+    ]);
+    return { ...record, dueMs: item.dueMs, holder };
+  };
+  return readItems(client, { directory: layout.items, items, limit, format, readExtra }, callOptions);
 }
 
 export async function readProgress(client: Client, layout: Layout, callOptions: CallOptions): Promise<QueueProgress> {
@@ -159,11 +171,11 @@ export async function countItems(
   const nowMs = wallClockMs();
   let waiting = 0;
   for (const name of names) {
-    const { dueMs, attempts = 0 } = parseItemName(name) ?? {};
+    const { dueMs = 0, attempts = 0 } = parseItemName(name) ?? {};
     if (claimed.has(name)) stats.claimed++;
-    else if (dueMs === undefined) stats.ready++;
+    else if (dueMs <= nowMs) stats.ready++;
     else stats.delayed++;
-    if (attempts > 1 ? (dueMs ?? 0) <= nowMs + 120_000 : !claimed.has(name) && (dueMs ?? 0) <= nowMs) waiting++;
+    if (attempts > 1 ? dueMs <= nowMs + 120_000 : !claimed.has(name) && dueMs <= nowMs) waiting++;
   }
   return { stats, waiting };
 }

@@ -132,7 +132,7 @@ export function resolveRunOptions(options: QueueRunOptions, context: ErrorContex
 }
 
 export interface ListOptions extends CallOptions {
-  /** The maximum number of items to return, from the head of the list. Default 100. */
+  /** The maximum number of items to return, from the head of the list. Default: no limit. */
   readonly limit?: number | undefined;
 }
 
@@ -147,9 +147,9 @@ export interface QueueSettings {
 
 /** The number of items in each state. The counts come from consecutive listings, not from one snapshot. */
 export interface QueueStats {
-  /** Items that are available now. */
+  /** Unclaimed items that have no delay, or are due by the local clock. */
   readonly ready: number;
-  /** Items that were put or released with a delay. They count as delayed until they are delivered, even if due. */
+  /** Items that were put or released with a delay, and are not due yet. */
   readonly delayed: number;
   /** Items that consumers have claimed. */
   readonly claimed: number;
@@ -189,7 +189,7 @@ export function checkCount(option: string, value: number, context: ErrorContext)
 }
 
 /** @throws InvalidArgumentError */
-export function resolveLimit({ limit = 100 }: ListOptions, context: ErrorContext): number {
+export function resolveLimit({ limit = Number.POSITIVE_INFINITY }: ListOptions, context: ErrorContext): number {
   if (limit >= 1) return limit;
   throw invalidArgument("limit", "a number >= 1", limit, context);
 }

@@ -216,7 +216,10 @@ describe("release()", () => {
     await queue.putMany(["a", "b"]);
     const item = await taken(queue);
     await item.release({ delayMs: 1 });
-    expect(await queue.stats()).toEqual({ ready: 1, delayed: 1, claimed: 0, failed: 0 });
+    expect(await queue.list()).toMatchObject([
+      { value: "b", dueMs: undefined },
+      { value: "a", dueMs: expect.any(Number), holder: undefined },
+    ]);
     expect(await drained(queue, 1)).toEqual(["b"]);
     const again = await taken(queue);
     expect(again).toMatchObject({ value: "a", attempts: 2 });
@@ -242,7 +245,6 @@ describe("dead letters", () => {
         break;
       }
       await item.release({ delayMs: item.attempts === 1 ? 1 : 0 });
-      if (item.attempts === 1) await eventually(async () => (await queue.stats()).delayed === 1);
     }
     expect(seen.filter((value) => value.startsWith("poison")).length).toBeLessThanOrEqual(3);
     const rest = queue.consume();

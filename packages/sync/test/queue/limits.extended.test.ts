@@ -78,6 +78,16 @@ test("list() rejects and suggests a lower limit when the decoded values are too 
   expect(await queue.list({ limit: 3 })).toHaveLength(3);
 });
 
+test("list() without a limit rejects when the bytes of all batches are too large in total", async () => {
+  const queue = new Queue<Uint8Array>(await (await zookeeperForTest()).open(), path, { codec: "bytes" });
+  for (let item = 0; item < 130; item++) await queue.put(new Uint8Array(512 * 1024));
+  await expect(queue.list().then(({ length }) => length)).rejects.toMatchObject({
+    code: "TOO_LARGE",
+    message: expect.stringContaining("at most 128"),
+  });
+  expect((await queue.list({ limit: 130 })).length).toBe(130);
+});
+
 test("a new item wakes only one of many waiting take() calls", async () => {
   const { server, open } = await zookeeperForTest();
   const queue = new Queue<number>(await open(), path);

@@ -1,6 +1,7 @@
 import { hostname } from "node:os";
 import { zookeeperTest } from "@quorate/testing/vitest";
-import { expect } from "vitest";
+import { expect, vi } from "vitest";
+import { eventually } from "../../../../test/support/eventually.ts";
 import { failureOf } from "../../../../test/support/failures.ts";
 import { Queue } from "../../src/index.ts";
 import { taken } from "./support/taking.ts";
@@ -53,4 +54,36 @@ test("list() rejects a limit of 0, and the constructor rejects an empty id", asy
   const invalid = { code: "INVALID_ARGUMENT" };
   expect(await failureOf(new Queue(client, "/q").list({ limit: 0 }))).toMatchObject(invalid);
   expect(() => new Queue(client, "/q", { id: "" })).toThrow('id must be a non-empty string, got ""');
+});
+
+test("list() and failed.list() return all items without a limit, and read 100 at a time", async ({ zookeeper }) => {
+  await using client = await zookeeper.connect();
+  const queue = new Queue<number>(client, "/many");
+  const values = Array.from({ length: 250 }, (_, index) => index);
+  await queue.putMany(values);
+  const get = client.get.bind(client);
+  let [inFlight, mostInFlight] = [0, 0];
+  vi.spyOn(client, "get").mockImplementation((path, options) => {
+    mostInFlight = Math.max(mostInFlight, ++inFlight);
+    return get(path, options).finally(() => inFlight--);
+  });
+  expect((await queue.list()).map(({ value }) => value)).toEqual(values);
+  expect(mostInFlight).toBe(100);
+  expect(await queue.list({ limit: 120 })).toHaveLength(120);
+
+  for await (const item of queue.consume()) {
+    await item.deadLetter({ reason: `job ${item.value}` });
+    if (item.value === values.at(-1)) break;
+  }
+  expect(await queue.failed.list()).toMatchObject(values.map((value) => ({ value, reason: `job ${value}` })));
+  expect(await queue.failed.list({ limit: 120 })).toHaveLength(120);
+});
+
+test("stats() counts an item as ready when its delay has ended", async ({ zookeeper }) => {
+  await using client = await zookeeper.connect();
+  const queue = new Queue<string>(client, "/due");
+  await queue.put("due", { delayMs: 1 });
+  await queue.put("later", { delayMs: 600_000 });
+  await eventually(async () => (await queue.progress()).waiting === 1);
+  expect(await queue.stats()).toEqual({ ready: 1, delayed: 1, claimed: 0, failed: 0 });
 });

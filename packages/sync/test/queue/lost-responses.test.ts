@@ -71,7 +71,8 @@ describe.each(["before", "after"] as const)("when the connection drops %s a tran
     // Skip the transaction that reads the clock.
     const moved = zookeeper.server?.failNext({ when, op: "multi", skip: 1 });
     await again.release({ delayMs: 1 });
-    expect([moved?.state, await queue.stats()]).toMatchObject(["dropped", { delayed: 1, claimed: 0 }]);
+    expect(moved?.state).toBe("dropped");
+    expect(await queue.list()).toMatchObject([{ dueMs: expect.any(Number), holder: undefined }]);
     const third = await taken(queue);
     expect(third.attempts).toBe(3);
     await third.ack();

@@ -85,7 +85,6 @@ describe("putting items", () => {
     const { stat } = await client.create("/now");
     await queue.put("later", { delayMs: 1_500, priority: 9 });
     await queue.put("now");
-    expect(await queue.stats()).toMatchObject({ ready: 1, delayed: 1 });
     expect(await drained(queue, 1)).toEqual(["now"]);
     const item = await taken(queue);
     const { stat: claimed } = await client.get(`${path}/claims/${item.id}`);
