@@ -74,10 +74,13 @@ function planOf(changes: readonly Pick<PendingChange, "step" | "creates">[], num
 }
 
 export const whileWanted: unique symbol = Symbol("whileWanted");
+export const raiseToInitial: unique symbol = Symbol("raiseToInitial");
 
 export interface ChangeOptions extends CallOptions {
   /** Called before each send. False withdraws the change. Unlike a signal, it keeps the result of a write in flight. */
   readonly [whileWanted]?: () => boolean;
+  /** Whether an addition starts from `initial` if the counter is below it. */
+  readonly [raiseToInitial]?: boolean;
 }
 
 interface ChangeBatcherOptions {

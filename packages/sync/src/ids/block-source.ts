@@ -1,7 +1,7 @@
 import { type Client, QuorateError, ZnodeReplacedError } from "@quorate/core";
 import { asNotApplied } from "@quorate/core/internal";
 import type { AtomicCounter } from "../atomic-counter.ts";
-import type { ChangeOptions, CounterChange } from "../counter/change-batcher.ts";
+import { type ChangeOptions, type CounterChange, raiseToInitial } from "../counter/change-batcher.ts";
 import { CounterDataError, CounterDigitsError } from "../counter/number-layout.ts";
 
 /** The counter of an `IdGenerator` was deleted, restored or set back, so its ids may have been handed out before. */
@@ -20,10 +20,13 @@ export interface Block {
 export class BlockSource {
   readonly #client: Client;
   readonly #counter: AtomicCounter;
+  readonly #hasFloor: boolean;
   #previous: CounterChange | undefined;
   #czxid: bigint | undefined;
 
-  constructor(client: Client, counter: AtomicCounter) {
+  /** With `hasFloor`, the first block starts above the counter's `initial`, even if the stored value is lower. */
+  constructor(client: Client, counter: AtomicCounter, { hasFloor }: { readonly hasFloor: boolean }) {
+    this.#hasFloor = hasFloor;
     this.#client = client;
     this.#counter = counter;
   }
@@ -35,7 +38,8 @@ export class BlockSource {
    */
   async reserve(size: number, options: ChangeOptions): Promise<Block> {
     const { signal } = options;
-    const change = await this.#counter.add(size, options).catch((error: unknown) => {
+    const adding: ChangeOptions = { ...options, [raiseToInitial]: this.#hasFloor && this.#previous === undefined };
+    const change = await this.#counter.add(size, adding).catch((error: unknown) => {
       if (error instanceof CounterDigitsError) throw this.#holdsDigits();
       throw error instanceof ZnodeReplacedError ? this.#reset("was recreated", error) : error;
     });
@@ -52,7 +56,7 @@ export class BlockSource {
     const czxid = stat?.czxid;
     this.#czxid ??= czxid;
     if (czxid !== undefined && czxid !== this.#czxid) throw this.#reset("was recreated");
-    return { next: change.before + 1n, last: change.after };
+    return { next: change.after - BigInt(size) + 1n, last: change.after };
   }
 
   /** Replaces the counter's error, whose remedy is an option that a generator does not have. */
