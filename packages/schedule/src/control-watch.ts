@@ -1,5 +1,5 @@
 import type { Session } from "@quorate/core";
-import { pause, transientRetryDelayMs, watchOnce } from "@quorate/core/internal";
+import { joinPath, pause, transientRetryDelayMs, watchOnce } from "@quorate/core/internal";
 import { controlPath } from "./control.ts";
 
 /**
@@ -8,27 +8,44 @@ import { controlPath } from "./control.ts";
  */
 export class ControlWatch {
   readonly #path: string;
-  #current: { readonly session: Session; readonly changed: AbortSignal; readonly stop: () => void } | undefined;
+  #current:
+    | {
+        readonly session: Session;
+        readonly includesState: boolean;
+        readonly changed: AbortSignal;
+        readonly stop: () => void;
+      }
+    | undefined;
 
   constructor(path: string) {
-    this.#path = controlPath(path);
+    this.#path = path;
   }
 
-  /** A signal that aborts when the znode may have changed. Call this before reading the znode. */
-  nextChange(session: Session): AbortSignal {
-    if (this.#current?.session === session && !this.#current.changed.aborted) return this.#current.changed;
+  /**
+   * A signal that aborts when the znode may have changed. Call this before reading the znode.
+   *
+   * @param includesState whether a change of `state` also aborts it
+   */
+  nextChange(session: Session, includesState = false): AbortSignal {
+    const current = this.#current;
+    if (current?.session === session && current.includesState === includesState && !current.changed.aborted) {
+      return current.changed;
+    }
     this.stop();
     const change = new AbortController();
-    const { reply, cancel } = watchOnce(session, { kind: "exists", path: this.#path }, () => change.abort());
-    reply.catch(async () => {
-      await pause(transientRetryDelayMs, change.signal, session.signal);
-      change.abort();
-    });
+    const paths = [controlPath(this.#path), ...(includesState ? [joinPath(this.#path, "state")] : [])];
+    const watches = paths.map((path) => watchOnce(session, { kind: "exists", path }, () => change.abort()));
+    for (const { reply } of watches) {
+      reply.catch(async () => {
+        await pause(transientRetryDelayMs, change.signal, session.signal);
+        change.abort();
+      });
+    }
     const stop = (): void => {
-      cancel();
+      for (const { cancel } of watches) cancel();
       change.abort();
     };
-    this.#current = { session, changed: change.signal, stop };
+    this.#current = { session, includesState, changed: change.signal, stop };
     return change.signal;
   }
 

@@ -5,6 +5,7 @@ import { controlPath, decodeControl, noControl, pausedSince, pendingTriggers } f
 import { pendingTimes } from "./next-step.ts";
 import { type TimeRange, without } from "./started.ts";
 import { stateAt } from "./state.ts";
+import { unstartedRuns } from "./unstarted.ts";
 import { instant } from "./wall-clock.ts";
 
 /**
@@ -25,7 +26,12 @@ export function readDueTime(client: Client, path: string, options: CallOptions):
     const times = pendingTimes(state);
     const pauses = control.pauses.map(({ from, to = from }): TimeRange => [from, to]);
     const scheduled = times && without(times, pauses).after(state.settledUntil.getTime());
-    const due = Math.min(scheduled ?? Number.POSITIVE_INFINITY, ...pendingTriggers(control).map(({ at }) => at));
+    const unstarted = unstartedRuns(state).map(({ at }) => at.getTime());
+    const due = Math.min(
+      scheduled ?? Number.POSITIVE_INFINITY,
+      ...unstarted,
+      ...pendingTriggers(control).map(({ at }) => at),
+    );
     return Number.isFinite(due) ? instant(due) : undefined;
   });
 }

@@ -2,6 +2,7 @@ import { type Control, noControl, pausedSince, pendingTriggers } from "./control
 import { type ScheduleSpec, type Times, tryTimesOf } from "./spec.ts";
 import { type TimeRange, without, withStart } from "./started.ts";
 import { isRunning, keyOf, markInterrupted, type ScheduleState, type StoredRun } from "./state.ts";
+import { isUnstarted, unstartedRuns } from "./unstarted.ts";
 import { instant } from "./wall-clock.ts";
 
 /** What a schedule does with runs that are late, overlap or are interrupted. */
@@ -92,17 +93,54 @@ export function nextStep(
   control: KnownControl = { ...noControl, asOf: context.now },
 ): Step {
   const last = found.fires.findLast(({ outcome }) => outcome !== "skipped");
-  if (last !== undefined && isRunning(last) && context.onInterrupted === "rerun") {
-    return rerunStep(last, found, context, control);
-  }
+  const needsRerun = last !== undefined && isRunning(last) && context.onInterrupted === "rerun";
+  if (needsRerun && !isUnstarted(last)) return rerunStep(last, found, context, control);
   const state = { ...found, fires: found.fires.map(markInterrupted) };
   const step = scheduledStep(state, context, control);
+  const unstarted = unstartedStep(state, context, control, step);
+  if (unstarted !== undefined) return unstarted;
   const [trigger] = pendingTriggers(control);
   if (trigger === undefined) return step;
   // A due run goes first. But a schedule that is always behind must not starve the trigger.
   const hasWaited = last?.trigger === undefined && (last?.startedAt?.getTime() ?? 0) > trigger.at;
   if (step.kind === "run" && !hasWaited) return step;
   return runStep({ at: instant(trigger.at), trigger: trigger.id }, step.kind === "note" ? step.state : state, context);
+}
+
+/**
+ * Starts or skips a run that was claimed but not started, like a missed run. It is never skipped if it was triggered,
+ * or with `onInterrupted: "rerun"`.
+ *
+ * @param scheduled the step for the scheduled times after it
+ */
+function unstartedStep(
+  state: ScheduleState,
+  context: StepContext,
+  control: Control,
+  scheduled: Step,
+): Step | undefined {
+  const isPaused = pausedSince(control) !== undefined;
+  const record = unstartedRuns(state).find(({ trigger }) => !isPaused || trigger !== undefined);
+  if (record === undefined) return undefined;
+  const { at, trigger, reruns } = record;
+  const { catchUp, onInterrupted, since, now, by } = context;
+  const hasSuccessor =
+    scheduled.kind === "run" ||
+    state.fires.some((other) => other.at > at && other.trigger === undefined && other.outcome !== "skipped");
+  const isLate = at.getTime() < since || now - at.getTime() > graceMs;
+  const isSkipped = { all: false, latest: hasSuccessor, none: hasSuccessor || isLate }[catchUp];
+  if (isSkipped && trigger === undefined && onInterrupted !== "rerun") {
+    const skipped: StoredRun = { at, by, outcome: "skipped" };
+    return {
+      kind: "note",
+      state: { ...state, fires: state.fires.map((other) => (other === record ? skipped : other)) },
+    };
+  }
+  return runStep(
+    { at, trigger, reruns },
+    { ...state, fires: state.fires.filter((other) => other !== record) },
+    context,
+  );
 }
 
 function rerunStep(last: StoredRun, found: ScheduleState, context: StepContext, control: Control): Step {

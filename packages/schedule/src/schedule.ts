@@ -1,5 +1,6 @@
 import { type Client, ClosedError } from "@quorate/core";
 import {
+  activateRun,
   checkClient,
   checkInteger,
   checkOptions,
@@ -126,7 +127,8 @@ export class Schedule {
    *
    * The run's own `signal` aborts only if this process may have lost the lease, or after `runTimeoutMs`.
    *
-   * @throws UnsupportedError if the driver has no transactions, like the native driver; a permanent error such as
+   * @throws InvalidArgumentError if this client has another `run()` with the same path and `id`, whose signal has not
+   *   aborted; UnsupportedError if the driver has no transactions, like the native driver; a permanent error such as
    *   NoAuthError; ClosedError if the client is closed
    */
   async run(
@@ -139,18 +141,15 @@ export class Schedule {
     checkOptions(options, signalOptionNames, context);
     if (typeof callback !== "function") throw invalidArgument("callback", "a function", callback, context);
     requireCapability(client, "transactions", context);
-    await drainOf(client).run(`schedule ${path}`, options.signal, (signal) => this.#run(callback, signal));
+    await drainOf(client).run(`schedule ${path}`, options.signal, async (signal) => {
+      const deactivate = activateRun(client, { recipe: "schedule", path, id: this.id }, [options.signal, signal]);
+      await this.#run(callback, signal).finally(deactivate);
+    });
   }
 
   async #run(callback: (run: ScheduledRun) => unknown, signal: AbortSignal): Promise<void> {
     const { path, id } = this;
     const client = this.#client;
-    const loops = loopsByClient.get(client) ?? new Map<string, AbortSignal>();
-    const key = `${path}\0${id}`;
-    if (loops.get(key)?.aborted === false) {
-      client.logger.warn(`schedule ${path}: two calls of run() share it, so each misses runs; give each its own path`);
-    }
-    loopsByClient.set(client, loops.set(key, signal));
     const participant = new Participant({ client, path, id, settings: this.#settings, callback, signal });
     const isAborted = (): boolean => signal.aborted;
     const runUntilAborted = async (): Promise<void> => {
@@ -168,7 +167,6 @@ export class Schedule {
       if (peekState(client) !== "closed") throw error;
       throw new ClosedError(`run ${path}: the client was closed`, { op: "run", path, cause: error });
     } finally {
-      if (loops.get(key) === signal) loops.delete(key);
       participant.close();
     }
   }
@@ -176,7 +174,7 @@ export class Schedule {
   /**
    * Pauses the schedule for all processes until `resume()`, even if none has called `run()` yet. Runs that become due
    * during the pause are skipped, whatever `catchUp` is. A run in progress continues. Does nothing if the schedule is
-   * already paused.
+   * already paused. The `pause()` and `resume()` calls of one client apply in call order.
    *
    * The pause begins and ends by the leader's clock. A paused schedule writes nothing, so the skipped runs appear in
    * the history after `resume()` or with a triggered run. The schedule remembers 100 pauses, and merges the oldest ones
@@ -242,9 +240,6 @@ export class Schedule {
 }
 
 const maxIdLength = 100;
-
-/** The stop signal of each client's newest `run()`, by path and id. */
-const loopsByClient = new WeakMap<Client, Map<string, AbortSignal>>();
 
 /** Infinity is the same as no limit. @throws InvalidArgumentError */
 function resolveLimits(

@@ -183,3 +183,11 @@ test.each([
 ])("new Schedule() rejects %j", (options, message) => {
   expect(() => new Schedule(client, path, { ...rarely, ...(options as ScheduleOptions) })).toThrow(message);
 });
+
+test("overlapping pause() and resume() calls of one client apply in call order", async () => {
+  await Promise.all([schedule.pause(), schedule.resume()]);
+  expect(await schedule.isPaused()).toBe(false);
+  await schedule.pause();
+  await Promise.all([resumeSchedule(client, path), schedule.pause()]);
+  expect(await schedule.isPaused()).toBe(true);
+});

@@ -1,6 +1,7 @@
 import { hostname } from "node:os";
 import { type Client, InvalidArgumentError, type Session } from "@quorate/core";
 import {
+  activateRun,
   checkClient,
   checkInteger,
   checkOptions,
@@ -16,7 +17,6 @@ import {
   waitIfPathInUse,
 } from "@quorate/core/internal";
 import { type CallOptions, retryAcrossSessions, retryTransient } from "@quorate/core/recipe";
-import { activateMember } from "./active-members.ts";
 import { type MembershipEnd, runMembership, waitForShards } from "./membership.ts";
 import {
   type Recovery,
@@ -119,7 +119,10 @@ export class Shards {
     this.#isRunning = true;
     try {
       const loop = (signal: AbortSignal): Promise<void> => {
-        const deactivate = activateMember(this.#client, this.path, this.id, [options.signal, signal]);
+        const deactivate = activateRun(this.#client, { recipe: "shards", path: this.path, id: this.id }, [
+          options.signal,
+          signal,
+        ]);
         return this.#run(callback, recovery, signal).finally(deactivate);
       };
       await drainOf(this.#client).run(`shards ${this.path}`, options.signal, loop);

@@ -33,6 +33,28 @@ describe("Barrier", () => {
     expect(await client.exists("/deep")).toBeUndefined();
   });
 
+  test("overlapping set() and remove() calls of one client apply in call order", async ({ zookeeper }) => {
+    await using client = await zookeeper.connect();
+    const [one, other] = [new Barrier(client, path), new Barrier(client, path)];
+    await one.set();
+    await Promise.all([one.remove(), other.set()]);
+    expect(await client.exists(path)).toBeDefined();
+    zookeeper.server?.failNext({ when: "after", op: "delete" });
+    await Promise.all([one.remove(), other.set(), one.remove(), other.set()]);
+    expect(await client.exists(path)).toBeDefined();
+  });
+
+  test("set() still waits for an earlier remove() if a call between them is aborted", async ({ zookeeper }) => {
+    await using client = await zookeeper.connect();
+    const barrier = new Barrier(client, path);
+    await barrier.set();
+    const stop = new AbortController();
+    const calls = [barrier.remove(), failureOf(barrier.remove({ signal: stop.signal })), barrier.set()];
+    stop.abort();
+    expect(await Promise.all(calls)).toMatchObject([undefined, { code: "ABORTED" }, undefined]);
+    expect(await client.exists(path)).toBeDefined();
+  });
+
   test("wait() blocks until remove(), and resolves immediately afterwards", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     await using other = await zookeeper.connect();
