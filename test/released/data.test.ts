@@ -308,6 +308,17 @@ test("Queue delivers an item that was stranded with a-1- in its name", async () 
   expect(await queue.size()).toBe(0);
 });
 
+// Its process was cut off at the claim, as in packages/schedule/test/unstarted-run.extended.test.ts.
+test("a schedule executes a run of format 7 that was claimed but not started", async () => {
+  await open(join(formats[7], "unstarted-run"));
+  const schedule = new Schedule(client, "/billing", { cron: "10 0 29 2 *", catchUp: "none" });
+  const at = new Date("2026-01-01T00:00:01.605Z");
+  expect(await schedule.dueAt()).toEqual(at);
+  const stop = new AbortController();
+  await schedule.run(() => stop.abort(), { signal: stop.signal });
+  expect(await schedule.history()).toMatchObject([{ at, outcome: "done", triggered: true }]);
+});
+
 test("a history of format 7 restores a version from before its dropped duplicates", async () => {
   await open(formats[7]);
   await using config = await ConfigWatcher.open(client, "/config/repeated", { history: 3 });

@@ -1,5 +1,6 @@
 import type { SimulatedProcess } from "@quorate/testing/simulation";
 import { describe, expect } from "vitest";
+import type { SimulatedWorld } from "../../testing/src/simulation/world.ts";
 import { pauseSchedule, resumeSchedule, Schedule, type ScheduleOptions, triggerSchedule } from "../src/index.ts";
 import { type Cluster, path, scenario, statePath } from "./cluster.ts";
 
@@ -8,7 +9,8 @@ function startCutOff(cluster: Cluster, options: ScheduleOptions, cutMs: number):
   const { world, zookeeper } = cluster;
   const process = cluster.start("cut-off", options);
   const setSilent = (isSilent: boolean): void => {
-    for (const { host } of zookeeper.members) world.network.link(host, process.host).setSilent(isSilent);
+    for (const { host } of zookeeper.members)
+      (world as SimulatedWorld).network.link(host, process.host).setSilent(isSilent);
   };
   const off = zookeeper.onCommit(({ znodes }) => {
     if (!Buffer.from(znodes.get(statePath)?.data ?? []).includes("running")) return;

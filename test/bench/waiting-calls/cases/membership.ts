@@ -5,10 +5,9 @@ import { Shards } from "@quorate/shards";
 import { type Case, completesByItself } from "../case.ts";
 
 export const cases: Readonly<Record<string, Case>> = {
-  "schedule.run()": ({ client, path }) => {
-    const schedule = new Schedule(client, path, { cron: "@yearly" });
-    return { call: (signal) => schedule.run(() => {}, { signal }) };
-  },
+  "schedule.run()": ({ client, path }) => ({
+    call: (signal, index) => new Schedule(client, path, { cron: "@yearly", id: `p${index}` }).run(() => {}, { signal }),
+  }),
   "shards.run()": ({ client, path }) => ({
     call: (signal, index) => new Shards(client, path, { count: 16, id: `m${index}` }).run(() => {}, { signal }),
   }),
