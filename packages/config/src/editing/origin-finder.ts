@@ -45,7 +45,8 @@ export class OriginFinder {
       return isCollection(value) ? hasCollection && span.tag !== undefined : values.has(identityOf(value));
     };
     const needsSearch = mayHaveTags || !isOneAssignment(change) || [...values].some(mayHaveSpelling);
-    const found = (needsSearch ? findParts(root, matches) : []).toSorted((a, b) => rankOf(b) - rankOf(a));
+    const byRank = groupBy(needsSearch ? findParts(root, matches) : [], rankOf);
+    const found = ([] as StoredPart[]).concat(...[2, 1, 0].map((rank) => byRank.get(rank) ?? []));
     const scalars = found.filter(({ value }) => !isCollection(value));
     this.#byValue = groupBy(scalars, ({ value }) => identityOf(value));
     this.#byEntry = groupBy(scalars, ({ key, value }) => entryOf(key, value));
@@ -98,7 +99,7 @@ export class OriginFinder {
 
   /** The other stored collections whose parts are all in this one, as after `Object.assign()`. */
   containedIn(change: Change): readonly StoredPart[] {
-    const isContained = (source: StoredPart): boolean => this.#equalParts(source, change.value) >= source.parts.size;
+    const isContained = (source: StoredPart): boolean => this.#equalParts(source, partsOf(change.value)) >= source.parts.size;
     const sources = this.#contained.get(change) ?? this.#candidates(change).filter(isContained);
     this.#contained.set(change, sources);
     return sources;
@@ -131,7 +132,7 @@ export class OriginFinder {
     const outer = parent === undefined ? [] : this.ofCollection(parent).flatMap((source) => this.#in(source, change));
     if (outer.length > 0) return outer.slice(0, maxCandidates);
     const parts = partsOf(value);
-    const equalParts = (source: StoredPart): number => this.#equalParts(source, value);
+    const equalParts = (source: StoredPart): number => this.#equalParts(source, parts);
     const isInPlace = isSameKind(place?.value, value) && place?.parts.size !== 0;
     const isSource = (source: StoredPart): boolean => {
       if (source.isRemoved) return !isInPlace || equalParts(source) > parts.length - changes.size;
@@ -168,8 +169,8 @@ export class OriginFinder {
       .map(([source]) => source);
   }
 
-  #equalParts(source: StoredPart, collection: unknown): number {
-    return partsOf(collection).filter(([key, value]) => this.#in(source, { key, value }).length > 0).length;
+  #equalParts(source: StoredPart, parts: readonly (readonly [Key, unknown])[]): number {
+    return parts.filter(([key, value]) => this.#in(source, { key, value }).length > 0).length;
   }
 
   /** The parts of `source` that have the key and the value. An item may have another index. */

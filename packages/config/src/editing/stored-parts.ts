@@ -97,7 +97,8 @@ export const isSameKind = (a: unknown, b: unknown): boolean =>
 
 export function partsOf(value: unknown): (readonly [Key, unknown])[] {
   if (Array.isArray(value)) return [...value.entries()];
-  return isRecord(value) ? Object.entries(value) : [];
+  // Object.entries() is much slower for an object without a prototype.
+  return isRecord(value) ? Object.keys(value).map((key) => [key, value[key]]) : [];
 }
 
 function partAt(value: unknown, key: Key): unknown {
@@ -118,24 +119,27 @@ export interface Change {
   readonly parent: Change | undefined;
   readonly key: Key | undefined;
   /** The parts of a collection that differ. */
-  readonly changes: Map<Key, Change>;
+  readonly changes: ReadonlyMap<Key, Change>;
   /** The places of a collection's parts, changed or not. */
   readonly places: ReadonlyMap<Key, StoredPart>;
 }
 
+const none: ReadonlyMap<Key, never> = new Map<Key, never>();
+
 /** Compares a value with the one in its place, and records the fate of the stored parts. */
 export function changeOf(value: unknown, place: StoredPart | undefined, parent?: Change, key?: Key): Change {
-  const places = place?.placesOf(value) ?? new Map<Key, StoredPart>();
-  const change: Change = { value, place, parent, key, changes: new Map(), places };
+  const places = place?.placesOf(value) ?? none;
   if (place !== undefined) {
     place.fate = { now: value };
     const taken = new Set(places.values());
     for (const part of place.parts.values()) if (!taken.has(part)) part.fate = "removed";
   }
+  if (!isCollection(value)) return { value, place, parent, key, changes: none, places };
+  const changes = new Map<Key, Change>();
+  const change: Change = { value, place, parent, key, changes, places };
   for (const [name, item] of partsOf(value)) {
     const inner = places.get(name);
-    if (inner === undefined || !isSame(inner.value, item))
-      change.changes.set(name, changeOf(item, inner, change, name));
+    if (inner === undefined || !isSame(inner.value, item)) changes.set(name, changeOf(item, inner, change, name));
   }
   return change;
 }

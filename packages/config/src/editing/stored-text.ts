@@ -3,7 +3,8 @@ import { OriginFinder } from "./origin-finder.ts";
 import { PredecessorFinder } from "./predecessor-finder.ts";
 import { type Spelling, Verbatim } from "./spelling.ts";
 import { type Change, changeOf, isCollection, isSameKind, type Key, partsOf, StoredPart } from "./stored-parts.ts";
-import { isSwitchWord } from "./yaml-spelling.ts";
+import { UsualText } from "./usual-text.ts";
+import { isSwitchWord, isTypedWord } from "./yaml-spelling.ts";
 
 type Path = readonly PropertyKey[];
 
@@ -14,11 +15,14 @@ export class StoredText implements SourceText {
   readonly #text: string;
   readonly #spelling: Spelling;
   readonly #root: Change;
-  readonly #origins: OriginFinder;
-  readonly #predecessors: PredecessorFinder;
+  readonly #stored: StoredPart;
   readonly #mergesAliases: boolean;
   readonly #hasIntegerKeys = new Map<Change, boolean>();
   readonly #changedSpans: ReadonlySet<Span>;
+  /** These three are created on first use, because `OriginFinder` and `UsualText` read the whole document. */
+  #originFinder: OriginFinder | undefined;
+  #predecessorFinder: PredecessorFinder | undefined;
+  #usualText: UsualText | undefined;
 
   /** @param mergesAliases whether a changed alias of a map may become a merge key */
   constructor(text: string, spelling: Spelling, span: Span, before: unknown, after: unknown, mergesAliases: boolean) {
@@ -26,8 +30,7 @@ export class StoredText implements SourceText {
     this.#text = text;
     this.#spelling = spelling;
     this.#root = changeOf(after, stored);
-    this.#origins = new OriginFinder(stored, this.#root, text.includes("!"));
-    this.#predecessors = new PredecessorFinder(this.#origins);
+    this.#stored = stored;
     this.#mergesAliases = mergesAliases;
     this.#changedSpans = changedSpans(this.#root, new Set());
   }
@@ -41,6 +44,18 @@ export class StoredText implements SourceText {
   keyAt(path: Path): string | undefined {
     const parent = this.#changeAt(path.slice(0, -1));
     return parent && this.#keyIn(parent, path.at(-1) as string, path);
+  }
+
+  get #origins(): OriginFinder {
+    return (this.#originFinder ??= new OriginFinder(this.#stored, this.#root, this.#text.includes("!")));
+  }
+
+  get #predecessors(): PredecessorFinder {
+    return (this.#predecessorFinder ??= new PredecessorFinder(this.#origins));
+  }
+
+  get #usual(): UsualText {
+    return (this.#usualText ??= new UsualText(this.#text, this.#spelling, this.#stored));
   }
 
   #changeAt(path: Path): Change | undefined {
@@ -62,18 +77,28 @@ export class StoredText implements SourceText {
   }
 
   #spelled(change: Change, path: Path, keptTag?: string): unknown {
-    const { value, place } = change;
+    const { value } = change;
     if (!isCollection(value)) return verbatim(this.#scalar(change, path), value);
+    if (this.#usual.hasTags) this.#assertKeepsTag(change, path, keptTag);
+    return this.#collection(value, path, (key, at) => {
+      const spelled = this.#partOf(change, key, at);
+      return [typeof key === "string" ? this.#keyIn(change, key, at) : undefined, spelled];
+    });
+  }
+
+  #partOf({ changes, places }: Change, key: Key, path: Path): unknown {
+    const inner = changes.get(key);
+    if (inner === undefined) return this.#copied(places.get(key) as StoredPart, path);
+    return inner.places.size === 0 && this.#usual.fits(inner.value) ? inner.value : this.#spelled(inner, path);
+  }
+
+  #assertKeepsTag(change: Change, path: Path, keptTag: string | undefined): void {
+    const { value, place } = change;
     const isInPlace = isSameKind(place?.value, value);
     if (!isInPlace || place?.span.tag !== keptTag) this.#assertUntagged(place, path);
     const sources = this.#origins.ofCollection(change);
     const tagged = isInPlace || sources.length > 0 ? sources : this.#origins.tagged(value);
     for (const source of tagged) this.#assertUntagged(source, path);
-    return this.#collection(value, path, (key, at) => {
-      const inner = change.changes.get(key);
-      const spelled = inner ? this.#spelled(inner, at) : this.#copied(change.places.get(key) as StoredPart, at);
-      return [typeof key === "string" ? this.#keyIn(change, key, at) : undefined, spelled];
-    });
   }
 
   /** A part that the edit has not touched, but must write again. */
@@ -151,6 +176,7 @@ export class StoredText implements SourceText {
   #keyIn(map: Change, key: string, path: Path): string | undefined {
     const own = map.places.get(key);
     if (own !== undefined) return own.child.keyText;
+    if (!isTypedWord(key)) return undefined;
     const sources = this.#origins.ofCollection(map);
     const copied = sources.flatMap((source) => source.parts.get(key) ?? []);
     if (copied.length === 0 && integer.test(key)) {

@@ -35,7 +35,7 @@ export function tomlSyntax({ parse }: SmolToml): Syntax {
     name: new RegExp(`${anyKey}(?:[ \\t]*\\.[ \\t]*${anyKey})*`, "y"),
     sign: "=",
     keysOf: (name: string): string[] => {
-      if (/^[\w-]+$/.test(name)) return [name];
+      if (/^[\w.-]+$/.test(name)) return name.split(".");
       const keys: string[] = [];
       for (let at: unknown = parse(`${name} = 0`); typeof at === "object" && at !== null; ) {
         const [[next, inner] = []] = Object.entries(at);
@@ -74,10 +74,22 @@ class Table implements Span {
   insertAt: Span["insertAt"];
   readonly kind: "map" | "list";
   readonly prefix: readonly string[];
+  #tables: Map<string, TomlTable> | undefined;
 
   constructor(kind: "map" | "list", prefix: readonly string[] = []) {
     this.kind = kind;
     this.prefix = prefix;
+  }
+
+  tableAt(key: string): TomlTable | undefined {
+    return this.#tables?.get(key);
+  }
+
+  addTable(key: string, span: Table, isSection: boolean): TomlTable {
+    const table = new TomlTable(key, span, isSection);
+    this.children.push(table);
+    (this.#tables ??= new Map()).set(key, table);
+    return table;
   }
 }
 
@@ -143,12 +155,11 @@ class TomlTables {
     for (const [i, key] of keys.entries()) {
       const isLast = i === keys.length - 1;
       const path = keys.slice(0, i + 1);
-      let part = partOf(table, key);
+      let part = table.tableAt(key);
       if (part === undefined) {
-        part = new TomlTable(key, isLast && isItem ? new Table("list", path) : new Table("map"), true);
+        part = table.addTable(key, isLast && isItem ? new Table("list", path) : new Table("map"), true);
         // This applies unless the table gets its own header later.
         if (!isLast) part.span.insertAt = { at: text.length, opening: `\n[${keysOf(path)}]\n` };
-        table.children.push(part);
       }
       owners.push(part);
       table = part.span;
@@ -175,21 +186,12 @@ class TomlTables {
     this.#extent.end = span.end;
     let table = this.#table;
     for (const [i, key] of keys.slice(0, -1).entries()) {
-      let part = partOf(table, key);
-      if (part === undefined) {
-        part = new TomlTable(key, new Table("map", keys.slice(0, i + 1)), false);
-        table.children.push(part);
-      }
+      const part = table.tableAt(key) ?? table.addTable(key, new Table("map", keys.slice(0, i + 1)), false);
       part.extents.push(extent);
       table = part.span;
     }
-    table.children.push({ key: keys.at(-1), ...extent, span });
+    table.children.push({ key: keys.at(-1), start, end: span.end, span });
   }
-}
-
-function partOf(table: Table, key: string): TomlTable | undefined {
-  const found = table.children.find((child) => child.key === key);
-  return found instanceof TomlTable ? found : undefined;
 }
 
 /** Comments directly above a line belong to that line. */

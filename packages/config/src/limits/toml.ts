@@ -96,11 +96,13 @@ class TomlScanner {
   #word(): string | undefined {
     const text = this.#text;
     const quote = text.charAt(this.#at);
+    if (quote === " " || quote === "\n") return undefined;
     if (quote !== '"' && quote !== "'") {
       const bare = this.#expects === "value" ? bareValue : bareKey;
       bare.lastIndex = this.#at;
-      const word = bare.exec(text)?.[0];
-      this.#at += word?.length ?? 0;
+      if (!bare.test(text)) return undefined;
+      const word = text.slice(this.#at, bare.lastIndex);
+      this.#at = bare.lastIndex;
       return word;
     }
     const delimiter = text.startsWith(quote.repeat(3), this.#at) ? quote.repeat(3) : quote;

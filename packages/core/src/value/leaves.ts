@@ -15,12 +15,15 @@ export function leavesOf<Value>(root: unknown, matches: (item: unknown) => item 
     if (matches(value)) leaves.push({ path: [...path], value });
     if (typeof value !== "object" || value === null || !isPlainData(value) || ancestors.includes(value)) return;
     ancestors.push(value);
-    for (const key of Array.isArray(value) ? value.keys() : Object.keys(value)) {
-      path.push(key);
-      visit((value as Record<PropertyKey, unknown>)[key]);
-      path.pop();
-    }
+    if (Array.isArray(value)) for (let index = 0; index < value.length; index++) visitAt(index, value[index]);
+    else for (const key of Object.keys(value)) visitAt(key, (value as Record<string, unknown>)[key]);
     ancestors.pop();
+  };
+  const visitAt = (key: PropertyKey, value: unknown): void => {
+    if (typeof value !== "object" && !matches(value)) return;
+    path.push(key);
+    visit(value);
+    path.pop();
   };
   visit(root);
   return leaves;

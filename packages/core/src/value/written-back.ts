@@ -19,9 +19,11 @@ export class SourceTexts {
       this.#sources.set(output, { text: stored, state: stateOf(output) });
       this.#isEmpty = false;
     } else if (isRecord(output) && isRecord(stored)) {
-      for (const key of Object.keys(output))
-        this.record(Object.getOwnPropertyDescriptor(output, key)?.value, valuesAt(stored, [key])[0]);
-    } else {
+      for (const key of Object.keys(output)) {
+        const inner: unknown = Object.getOwnPropertyDescriptor(output, key)?.value;
+        if (isReference(inner)) this.record(inner, Object.hasOwn(stored, key) ? stored[key] : undefined);
+      }
+    } else if (!isListOfScalars(output)) {
       const instances = instancesIn(output).filter(isInstance);
       const [first] = instances;
       if (first === undefined) return;
@@ -211,6 +213,10 @@ function isOpaque(value: unknown): boolean {
 function isInstance(value: unknown): value is object {
   if (!isReference(value) || !isShared(value) || isUrl(value)) return false;
   return !(types.isMap(value) || types.isSet(value) || types.isDate(value) || ArrayBuffer.isView(value));
+}
+
+function isListOfScalars(value: object): boolean {
+  return Array.isArray(value) && !isShared(value) && !value.some(isReference);
 }
 
 function stateOf(instance: object): string | undefined {

@@ -24,11 +24,11 @@ export class Reader {
   }
 
   take(expression: RegExp): string {
-    expression.lastIndex = this.at;
-    const found = expression.exec(this.text)?.[0];
-    if (found === undefined) throw new SyntaxError(`expected ${expression} at offset ${this.at}`);
-    this.at += found.length;
-    return found;
+    const start = this.at;
+    expression.lastIndex = start;
+    if (!expression.test(this.text)) throw new SyntaxError(`expected ${expression} at offset ${start}`);
+    this.at = expression.lastIndex;
+    return this.text.slice(start, this.at);
   }
 
   /** Skips whitespace and returns the next character. */

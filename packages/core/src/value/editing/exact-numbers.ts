@@ -3,6 +3,8 @@ import { roundedIntegersIn } from "../long-integers.ts";
 import { EditError } from "./errors.ts";
 
 const literal = /0[xob][\da-f_]+|\d[\d_]*(?:\.\d[\d_]*)?(?:e[+-]?\d+)?/gi;
+/** A decimal literal of up to 15 digits without an exponent is always exact. */
+const mayBeInexact = /\d[\d_.]{15}|[\d_]e[+-]?\d|0[xob]/i;
 /** From this number on, JavaScript prints an exponent, so the number is not mistaken for an exact integer. */
 const firstRounded = 1e21;
 /** A long integer this close to a rounded one was probably computed from it, as the next id is. */
@@ -18,6 +20,7 @@ export interface InexactNumbers {
 export function inexactNumbers(text: string): InexactNumbers {
   const all = new Set<number>();
   const ambiguous = new Set<number>();
+  if (!mayBeInexact.test(text)) return { all, ambiguous };
   const digitsOf = new Map<number, string>();
   for (const [found] of text.matchAll(literal)) {
     const digits = found.replaceAll("_", "");
@@ -59,6 +62,7 @@ function significant(digits: string): string {
  * @throws EditError
  */
 export function assertExact(value: unknown, inexact: ReadonlySet<number>, path: readonly PropertyKey[]): void {
+  if (inexact.size === 0) return;
   if (typeof value === "number") {
     const size = Math.abs(value);
     const isLong = size > Number.MAX_SAFE_INTEGER && size < firstRounded;
