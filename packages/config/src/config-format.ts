@@ -28,7 +28,11 @@ export class ConfigFormat<Value> extends Format<Value> {
   }
 
   /** @param stored the same data as `decoded`, if the caller has a copy that the schema cannot mutate */
-  override validate(decoded: unknown, stored: unknown = decoded): MaybePromise<DecodeResult<Value>> {
+  override validate(
+    decoded: unknown,
+    size?: DecodedSize,
+    stored: unknown = decoded,
+  ): MaybePromise<DecodeResult<Value>> {
     const record = (result: DecodeResult<Value>): DecodeResult<Value> => {
       try {
         if (result.kind === "value" && this.#createsInstances) recordOrigins(result.value, stored);
@@ -37,7 +41,7 @@ export class ConfigFormat<Value> extends Format<Value> {
       }
       return result;
     };
-    const result = super.validate(decoded);
+    const result = super.validate(decoded, size);
     return isPromise(result) ? result.then(record) : record(result);
   }
 }

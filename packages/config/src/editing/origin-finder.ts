@@ -99,7 +99,8 @@ export class OriginFinder {
 
   /** The other stored collections whose parts are all in this one, as after `Object.assign()`. */
   containedIn(change: Change): readonly StoredPart[] {
-    const isContained = (source: StoredPart): boolean => this.#equalParts(source, partsOf(change.value)) >= source.parts.size;
+    const isContained = (source: StoredPart): boolean =>
+      this.#equalParts(source, partsOf(change.value)) >= source.parts.size;
     const sources = this.#contained.get(change) ?? this.#candidates(change).filter(isContained);
     this.#contained.set(change, sources);
     return sources;

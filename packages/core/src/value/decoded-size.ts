@@ -19,6 +19,8 @@ export const sizes = { object: 64, dictionary: 192, primitive: 24, key: 16 } as 
 export class DecodedSize {
   readonly #maxBytes: number;
   #bytes = 0;
+  #count = 0;
+  #hasBigint = false;
 
   constructor(maxBytes: number = valueLimits.decodedBytes) {
     this.#maxBytes = maxBytes;
@@ -26,6 +28,16 @@ export class DecodedSize {
 
   get bytes(): number {
     return this.#bytes;
+  }
+
+  /** The number of values that `addValue()` has visited, at any depth. */
+  get count(): number {
+    return this.#count;
+  }
+
+  /** Whether `addValue()` has visited a bigint. */
+  get hasBigint(): boolean {
+    return this.#hasBigint;
   }
 
   add(bytes: number): void {
@@ -42,6 +54,8 @@ export class DecodedSize {
   }
 
   #visit(value: unknown, ancestors: object[], instances: Set<object>): void {
+    this.#count++;
+    if (typeof value === "bigint") this.#hasBigint = true;
     if (typeof value === "string") return this.add(sizes.primitive + value.length);
     if (typeof value !== "object" || value === null) return this.add(sizes.primitive);
     this.add(sizes.object);

@@ -1,5 +1,6 @@
 import { getHeapStatistics } from "node:v8";
 import { isPlainData } from "./decoded-size.ts";
+import { addField } from "./values.ts";
 
 /**
  * Schema libraries collect an issue for each bad item, and a million issues exhaust the heap. So a large value is
@@ -17,8 +18,13 @@ export function maxSchemaIssues(): number {
   return Math.floor(getHeapStatistics().heap_size_limit / bytesPerIssue);
 }
 
-/** Stops counting as soon as the result is known. */
-export function isLarge(value: unknown): boolean {
+/**
+ * Stops counting as soon as the result is known.
+ *
+ * @param maxCount an upper bound of the number of its parts
+ */
+export function isLarge(value: unknown, maxCount: number = Infinity): boolean {
+  if (maxCount <= largeValueCount) return false;
   let count = 0;
   for (const pending = [value]; pending.length > 0; ) {
     const next = pending.pop();
@@ -43,8 +49,7 @@ export function sampleOf(value: unknown, stride: number, copies: Map<object, obj
   copies.set(value, copy);
   for (let index = 0; index < length; index += step) {
     const item = sampleOf(Reflect.get(value, keys?.[index] ?? index), stride / step, copies);
-    const property = { value: item, writable: true, enumerable: true, configurable: true };
-    Object.defineProperty(copy, keys?.[index] ?? index / step, property);
+    addField(copy, keys?.[index] ?? index / step, item);
   }
   return copy;
 }

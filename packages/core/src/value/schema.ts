@@ -31,10 +31,13 @@ export function checkedSchema<S extends Schema>(
 /**
  * Validates a value, synchronously if the schema is synchronous. Never throws, because a schema's errors may quote the
  * value.
+ *
+ * @param count the number of the value's parts, if it is known
  */
 export function validate<Value>(
   schema: Schema<Value> | undefined,
   decoded: unknown,
+  count?: number,
 ): MaybePromise<{ readonly kind: "value"; readonly value: Value } | Invalid> {
   type Result = { readonly kind: "value"; readonly value: Value } | Invalid;
   if (schema === undefined) return { kind: "value", value: decoded as Value };
@@ -43,7 +46,7 @@ export function validate<Value>(
       ? { kind: "value", value: result.value }
       : { kind: "invalid", reason: "schema", issues: safeIssues(result.issues, decoded) };
   try {
-    const result = chain(tooManyIssues(schema, decoded, isLarge(decoded) ? sampleStrides : []), (invalid) =>
+    const result = chain(tooManyIssues(schema, decoded, isLarge(decoded, count) ? sampleStrides : []), (invalid) =>
       invalid === undefined ? chain(schema["~standard"].validate(decoded), toResult) : invalid,
     );
     return isPromise(result) ? result.then(undefined, schemaThrew) : result;

@@ -37,11 +37,12 @@ export function differenceOf(
     return undefined;
   }
   if (isRecord(a) && isRecord(b)) {
-    for (const key of Object.keys(a)) {
+    const keys = Object.keys(a);
+    for (const key of keys) {
       const inner = Object.hasOwn(b, key) ? differenceOf(a[key], b[key], comparison) : [];
       if (inner !== undefined) return [key, ...inner];
     }
-    const added = Object.keys(b).find((key) => !Object.hasOwn(a, key));
+    const added = Object.keys(b).find((key, i) => key !== keys[i] && !Object.hasOwn(a, key));
     return added === undefined ? undefined : [added];
   }
   if (types.isDate(a) && types.isDate(b)) return Object.is(a.getTime(), b.getTime()) ? undefined : [];

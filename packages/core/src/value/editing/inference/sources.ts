@@ -138,7 +138,11 @@ export function linkDraft(stored: unknown, output: unknown, draft: unknown): Lin
   /** A literal states its values even if it equals the object that it replaces. */
   const touchLiterals = (part: DraftPart, next: unknown): void => {
     if (!isReference(next) || part.stored === part.output) return;
-    if (part.unreadKeys !== undefined && !byDraft.has(next) && [...part.unreadKeys].some((key) => member(next, key) !== undefined))
+    if (
+      part.unreadKeys !== undefined &&
+      !byDraft.has(next) &&
+      [...part.unreadKeys].some((key) => member(next, key) !== undefined)
+    )
       touch(part as OpenPart);
     for (const [key, inner] of part.members ?? part.items.entries()) touchLiterals(inner, Reflect.get(next, key));
   };
