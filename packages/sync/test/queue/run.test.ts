@@ -176,6 +176,7 @@ const loseOtherLease = (): never => {
 test.for<[string, (item: QueueItem<number>) => Promise<void>, string]>([
   ["an ack() whose write fails", failingAck, "/missing/receipt"],
   ["an ack() whose `with` has lost another lease", (item) => item.ack({ with: loseOtherLease }), "/other"],
+  ["an ack() whose `with` is a generator function", (item) => item.ack({ *with() {} }), "generator"],
   ["an invalid ack()", async (item) => item.ack({ width: () => {} } as never), "invalid option"],
   ["an invalid release()", (item) => item.release({ delayMs: -3 }), "invalid option"],
   ["an invalid deadLetter()", async (item) => item.deadLetter({ reason: 5 as never }), "invalid option"],
