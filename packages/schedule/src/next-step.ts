@@ -48,6 +48,8 @@ export interface ScheduleSettings extends MisfirePolicy {
 export interface StepContext extends ScheduleSettings {
   /** The server time at which the process joined the schedule. */
   readonly since: number;
+  /** The server time at which `timetable` replaces the stored spec. Undefined if the stored spec stays. */
+  readonly replacesAt?: number | undefined;
   /** The current server time. */
   readonly now: number;
   /** The id of the process. */
@@ -66,11 +68,8 @@ export interface KnownControl extends Control {
 export type Step =
   /** There is nothing to do before this time, which may be Infinity, unless the pauses or triggers change. */
   | { readonly kind: "wait"; readonly until: number }
-  /**
-   * Nothing runs, but the state must be written to record skipped runs or a new spec. `rival` is the replaced spec as
-   * JSON, if another process has used it since this one joined.
-   */
-  | { readonly kind: "note"; readonly state: ScheduleState; readonly warning?: string; readonly rival?: string }
+  /** Nothing runs, but the state must be written to record skipped runs or a new spec. */
+  | { readonly kind: "note"; readonly state: ScheduleState; readonly warning?: string }
   /** The run starts after the state that records it has been written. `trigger` is the id of its trigger. */
   | { readonly kind: "run"; readonly at: Date; readonly trigger?: string | undefined; readonly state: ScheduleState };
 
@@ -79,9 +78,6 @@ export type Step =
  * timeout.
  */
 const graceMs = 60_000;
-
-/** `since` is estimated for each step, so a time that this process has settled can appear to follow it. */
-const sinceErrorMs = 1_000;
 
 /** A time that is further ahead of the server clock than this was written with a wrong clock. */
 export const maxAheadMs = 5_000;
@@ -164,18 +160,15 @@ function rerunStep(last: StoredRun, found: ScheduleState, context: StepContext, 
 
 function scheduledStep(state: ScheduleState, context: StepContext, control: KnownControl): Step {
   const settled = state.settledUntil.getTime();
-  const isSameSpec = JSON.stringify(state.timetable) === JSON.stringify(context.timetable);
-  // A run that is due after `asOf` may fall into a pause that this process has not seen yet. A different stored spec
-  // applies up to the time at which a process with the new spec joined.
-  const end = Math.min(context.now, control.asOf, isSameSpec ? Number.POSITIVE_INFINITY : context.since);
+  const keepsSpec = context.replacesAt === undefined;
+  // A run that is due after `asOf` may fall into a pause that this process has not seen yet.
+  const end = Math.min(context.now, control.asOf, context.replacesAt ?? Number.POSITIVE_INFINITY);
   const times = pendingTimes(state);
   const first = times?.after(settled);
   if (times === undefined || first === undefined || first > end) {
-    if (isSameSpec) return { kind: "wait", until: first ?? Number.POSITIVE_INFINITY };
+    if (keepsSpec) return { kind: "wait", until: first ?? Number.POSITIVE_INFINITY };
     const settledUntil = instant(Math.max(settled, end));
-    const rival = settled > context.since + sinceErrorMs &&
-      state.timetable && { rival: JSON.stringify(state.timetable) };
-    return { kind: "note", state: { ...state, timetable: context.timetable, settledUntil }, ...rival };
+    return { kind: "note", state: { ...state, timetable: context.timetable, settledUntil } };
   }
 
   const unpaused = without(times, pauseRanges(control, context));
@@ -184,7 +177,7 @@ function scheduledStep(state: ScheduleState, context: StepContext, control: Know
   // A run that was missed before the pause waits for its end.
   if (at !== undefined && pausedSince(control) !== undefined) return { kind: "wait", until: Number.POSITIVE_INFINITY };
   // A pause writes nothing. Its runs are recorded with the next triggered run, or after its end.
-  if (isSameSpec && pausedSince(control) !== undefined && pendingTriggers(control).length === 0) {
+  if (keepsSpec && pausedSince(control) !== undefined && pendingTriggers(control).length === 0) {
     return { kind: "wait", until: Number.POSITIVE_INFINITY };
   }
   const missed = skippedRuns(times, { after: settled, before: at ?? end + 1 }, context);

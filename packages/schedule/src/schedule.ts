@@ -67,7 +67,7 @@ const scheduleOptions: OptionNames<ScheduleOptions> = defineOptions({
  * in the schedule's state, executes it, records the outcome and moves to the end of the queue.
  *
  * `<path>/state` holds the spec and the recent runs, and `<path>/control` the pauses and triggers. Each process has an
- * ephemeral znode `<path>/_c_<uuid>-turn-<sequence>`.
+ * ephemeral znode `<path>/_c_<uuid>-turn-<sequence>` in the queue, and another that shows its spec.
  *
  * Time is the ZooKeeper leader's clock, sampled at each acquisition of the lease and then once a minute, plus monotonic
  * time. If a wrong clock has left the state more than 5 seconds in the future, the process logs a warning and continues
@@ -167,7 +167,7 @@ export class Schedule {
       if (peekState(client) !== "closed") throw error;
       throw new ClosedError(`run ${path}: the client was closed`, { op: "run", path, cause: error });
     } finally {
-      participant.close();
+      await participant.close();
     }
   }
 

@@ -6,9 +6,9 @@ import { instant } from "./wall-clock.ts";
 /**
  * When a schedule runs: at the times of a cron expression, or at a fixed interval.
  *
- * The spec in use is stored with the schedule. A process with a different spec replaces the stored one when it acquires
- * the lease. Runs of the old spec that were due before that process joined are handled as usual, and the new spec
- * applies from then on.
+ * The spec in use is stored with the schedule. It stays while a live process has it, and processes with another spec run
+ * at its times. When the last such process has stopped, the lease holder stores its own spec. Runs of the old spec that
+ * were due by then are handled as usual, and the new spec applies from then on.
  */
 export interface ScheduleSpec {
   /**
@@ -108,6 +108,11 @@ function checkQuestionMarks(cron: string, context: SpecContext): void {
     `cron may have "?" only as the day or the weekday, got ${describeValue(cron)}; a sixth field is seconds at the start, not a year at the end, so remove a year, or write "*" for "?"`,
     context,
   );
+}
+
+/** Compares two specs in their canonical form. */
+export function isSameSpec(a: ScheduleSpec | undefined, b: ScheduleSpec | undefined): boolean {
+  return a?.cron === b?.cron && a?.timeZone === b?.timeZone && a?.every === b?.every;
 }
 
 function collapseWhitespace(cron: unknown): string {

@@ -1,12 +1,12 @@
 import type { Logger } from "@quorate/core";
 import { type ContenderNode, elapsedSince, joinPath, pause, ServerClock, timers } from "@quorate/core/internal";
 import { ignoreNoNode, isConflict, retryInSession, sortContenders } from "@quorate/core/recipe";
+import type { ChangeWatch } from "./change-watch.ts";
 import { type Control, controlPath, decodeControl, noControl, pausedSince, pendingTriggers } from "./control.ts";
-import type { ControlWatch } from "./control-watch.ts";
 import { pendingTimes } from "./next-step.ts";
 import { isOfNewProcess } from "./seniority.ts";
 import type { Times } from "./spec.ts";
-import { isRunning, type StoredRun } from "./state.ts";
+import { isRunning, type ScheduleState, type StoredRun } from "./state.ts";
 import { isInFuture, type StateStore } from "./state-store.ts";
 
 /** How long the lease holder has to claim a due run, both before and after a waiter's check. */
@@ -22,9 +22,9 @@ export const recheckMs = 60_000;
 const triggerRecheckMs = 2_000;
 
 export interface Waiter {
-  readonly watch: ControlWatch;
+  readonly watch: ChangeWatch;
   readonly store: StateStore;
-  /** The times of this process's schedule. */
+  /** The times of this process's spec, which may replace the stored one between two checks. */
   readonly times: Times;
   readonly logger: Logger;
   /** Whether this process still yields runs to older processes. */
@@ -53,12 +53,18 @@ export async function superviseHolder(own: ContenderNode, waiter: Waiter, signal
     if (changed?.aborted === true) await pause(claimMs, signal);
     if (signal.aborted) return;
     try {
-      changed = waiter.watch.nextChange(session);
+      changed = waiter.watch.nextChange(session, ["control"]);
       const checkedAt = clock.earliestMs;
       const control = decodeControl(await ignoreNoNode(session.get(controlPath(queue.directory)))) ?? noControl;
-      await evictIdle(own, waiter, { now: checkedAt, control }, signal);
-      const nextAt = pausedSince(control) === undefined ? waiter.times.after(checkedAt - claimMs) : undefined;
-      delayMs = nextAt === undefined ? recheckMs : Math.max(nextAt + claimMs - clock.earliestMs, claimMs);
+      const startedAt = timers.performance.now();
+      const node = await ignoreNoNode(session.get(waiter.store.path));
+      const state = await waiter.store.observe(node);
+      if (node !== undefined && state !== undefined) {
+        await evictIdle(own, waiter, { now: checkedAt, startedAt, control, state, version: node.stat.version }, signal);
+      }
+      const specs = pausedSince(control) === undefined ? [waiter.times, state && pendingTimes(state)] : [];
+      const nextAt = Math.min(...specs.map((times) => times?.after(checkedAt - claimMs) ?? Number.POSITIVE_INFINITY));
+      delayMs = Math.max(nextAt + claimMs - clock.earliestMs, claimMs);
       if (pendingTriggers(control).length > 0) delayMs = Math.min(delayMs, triggerRecheckMs);
     } catch (error) {
       if (session.signal.aborted) return;
@@ -74,17 +80,25 @@ function mayBeActive(record: StoredRun): boolean {
   return isRunning(record) || record.outcome === "failed";
 }
 
+/** What a waiter has read in one check. */
+interface Check {
+  /** The server time of the check. */
+  readonly now: number;
+  /** The monotonic time at which the read of the state began. */
+  readonly startedAt: number;
+  readonly control: Control;
+  readonly state: ScheduleState;
+  /** The version of the `state` znode. */
+  readonly version: number;
+}
+
 async function evictIdle(
   own: ContenderNode,
   { store, logger, isNew }: Waiter,
-  { now, control }: { readonly now: number; readonly control: Control },
+  { now, startedAt, control, state, version }: Check,
   signal: AbortSignal,
 ): Promise<void> {
   const { session, queue, name } = own;
-  const startedAt = timers.performance.now();
-  const node = await ignoreNoNode(session.get(store.path));
-  const state = await store.observe(node);
-  if (node === undefined || state === undefined) return;
   const isPaused = pausedSince(control) !== undefined;
   const scheduledAt = isPaused ? undefined : pendingTimes(state)?.after(state.settledUntil.getTime());
   const triggeredAt = pendingTriggers(control)[0]?.at;
@@ -106,7 +120,7 @@ async function evictIdle(
   if (signal.aborted) return;
   // In a fast crash loop a predecessor expires during every pause.
   const present = new Set(await session.children(queue.directory));
-  const eviction = session.transaction().check(own.path).check(store.path, node.stat.version);
+  const eviction = session.transaction().check(own.path).check(store.path, version);
   if (present.has(holder)) eviction.delete(holderPath, { version: stat.version });
   // A new process must not overtake older ones, which may be alive.
   const idle = others.filter((other) => present.has(other) && (!isNew() || isOfNewProcess(other)));

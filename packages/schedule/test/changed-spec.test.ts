@@ -1,40 +1,115 @@
-import { simulate } from "@quorate/testing/simulation";
-import { expect, it } from "vitest";
-import { Cluster } from "./cluster.ts";
+import { expect } from "vitest";
+import { sleep } from "../../../test/support/sleep.ts";
+import { Schedule } from "../src/index.ts";
+import { type Cluster, path, range, scenario } from "./cluster.ts";
 
 const before = { cron: "0 * * * * *" };
 const after = { cron: "30 * * * * *" };
 
-it("each process warns once while an old and a new spec take turns", () =>
-  simulate({ seed: 1 }, async (world) => {
-    const cluster = new Cluster(world);
-    cluster.start("old", before);
-    await world.run("2m");
-    cluster.start("new", after);
-    await world.run("5m");
-    expect(cluster.scheduleWarnings.toSorted()).toEqual(
-      [before, after].map(({ cron }) => expect.stringContaining(`another process has used the spec {"cron":"${cron}"`)),
-    );
-  }));
+function specNames(cluster: Cluster): Promise<string[]> {
+  return cluster.operate(async (client) => (await client.children(path)).filter((name) => name.startsWith("run-")));
+}
 
-it("a longer period delays the runs of a shorter one, and the warning says that runs can be skipped", () =>
-  simulate({ seed: 1 }, async (world) => {
-    const cluster = new Cluster(world);
-    cluster.start("old", { every: "1m" });
-    await world.run("2m");
-    cluster.start("new", { every: "10m" });
-    await world.run("30m");
-    expect(cluster.times.length).toBeLessThan(15);
-    expect(cluster.scheduleWarnings).toContainEqual(expect.stringContaining("doubled or skipped"));
-  }));
+for (const [old, next, times] of [
+  [before, after, range(60, 600, 60)],
+  [{ every: "1m" }, { every: "10m" }, range(60, 600, 60)],
+  [{ every: "2m" }, { every: "10s" }, range(120, 600, 120)],
+] as const) {
+  const [stored, other] = [old, next].map((spec) => Object.values(spec).join());
+  scenario(
+    `run() with "${other}" keeps the times of "${stored}" while a process has that spec`,
+    async (cluster, world) => {
+      cluster.start("old", old);
+      cluster.at(70, () => cluster.start("new", next));
+      await world.run("605s");
+      expect(cluster.times).toEqual(times);
+      expect(cluster.scheduleWarnings).toEqual([expect.stringContaining("another process still has the spec")]);
+    },
+  );
+}
 
-it("no process warns of a deploy that ends before the next run", () =>
-  simulate({ seed: 1 }, async (world) => {
-    const cluster = new Cluster(world);
-    const old = cluster.start("old", before);
-    cluster.at(125, () => cluster.start("new", after));
-    cluster.at(127, () => old.kill());
-    await world.run("5m");
-    expect(cluster.times).toContain(210);
+scenario(
+  "a waiting holder applies its spec as soon as the last run() with the old spec ends",
+  async (cluster, world) => {
+    const stop = new AbortController();
+    world.process("old", async () => {
+      const schedule = new Schedule(await cluster.connect(), path, { every: "2m" });
+      setTimeout(() => stop.abort(), 135_000);
+      await schedule.run(() => {}, { signal: stop.signal });
+      // The session stays open, so that a forgotten znode stays too.
+      await sleep(600_000);
+    });
+    cluster.at(50, () => cluster.start("new", { every: "10s" }));
+    await world.run("165s");
+    expect(cluster.times).toEqual([140, 150, 160]);
     expect(cluster.scheduleWarnings).toEqual([]);
-  }));
+    expect(await specNames(cluster)).toHaveLength(1);
+  },
+);
+
+scenario("the stored spec stays while its process is in a callback that has lost the lease", async (cluster, world) => {
+  cluster.start("old", before, () => sleep(600_000));
+  cluster.at(65, () => cluster.start("new", after));
+  await world.run("70s");
+  await cluster.operate(async (client) => {
+    for (const name of await client.children(path)) if (name !== "state") await client.delete(`${path}/${name}`);
+  });
+  await world.run("3m");
+  expect(cluster.times).toEqual(range(60, 240, 60));
+});
+
+scenario("run() shows its spec again in a new session", async (cluster, world) => {
+  const old = cluster.start("old", before);
+  cluster.at(5, () => old.pause());
+  cluster.at(45, () => old.resume());
+  cluster.at(55, () => cluster.start("new", after));
+  await world.run("245s");
+  expect(cluster.times).toEqual(range(60, 240, 60));
+});
+
+scenario("the stored spec stays while a process of an earlier release is in the wait queue", async (cluster, world) => {
+  const first = cluster.start("first", before);
+  cluster.at(5, () => cluster.start("new", after));
+  await world.run("40s");
+  const earlier = world.process("earlier", async () => {
+    await (await cluster.connect()).create(`${path}/turn-`, "earlier", {
+      mode: "ephemeral-sequential",
+      protected: true,
+    });
+    await sleep(600_000);
+  });
+  cluster.at(41, () => first.kill());
+  cluster.at(100, () => earlier.kill());
+  await world.run("175s");
+  expect(cluster.times).toEqual(expect.arrayContaining([60, 150, 210]));
+  expect(cluster.times).not.toContain(90);
+});
+
+scenario("a persistent copy of a spec's znode does not keep that spec", async (cluster, world) => {
+  const old = cluster.start("old", before);
+  await world.run("5s");
+  const [name] = await specNames(cluster);
+  old.kill();
+  await world.run("40s");
+  await cluster.operate((client) => client.create(`${path}/${name}`));
+  cluster.start("new", after);
+  await world.run("2m");
+  expect(cluster.times).toEqual([90, 150]);
+});
+
+scenario("a new spec applies although the job is always behind the old one", async (cluster, world) => {
+  const slow = (): Promise<void> => sleep(15_000);
+  const old = cluster.start("old", { every: "10s" }, slow);
+  cluster.at(30, () => old.kill());
+  cluster.at(65, () => cluster.start("new", { every: "1m" }, slow));
+  await world.run("185s");
+  expect(cluster.times.filter((time) => time > 30)).toEqual([60, 120, 180]);
+});
+
+scenario("a waiter with another spec takes over at the stored times if the holder freezes", async (cluster, world) => {
+  const old = cluster.start("old", before);
+  cluster.at(35, () => cluster.start("new", { every: "1d" }));
+  cluster.at(59, () => old.pause());
+  await world.run("62s");
+  expect(cluster.times).toEqual([60]);
+});

@@ -122,22 +122,18 @@ describe("nextStep() with a run whose process has died", () => {
 describe("nextStep() with a changed spec", () => {
   const halfPast = { cron: "30 * * * *", timeZone: "UTC" };
 
-  it("applies the new spec from the time at which its process joined", () => {
-    const step = nextStep(stateOf("02:00"), contextAt("02:50", { joined: "02:40", timetable: halfPast }));
+  it("applies the new spec from the time at which it replaces the stored one", () => {
+    const context = contextAt("02:50", { replacesAt: time("02:40").getTime(), timetable: halfPast });
+    const step = nextStep(stateOf("02:00"), context);
     expect(step).toMatchObject({ kind: "note", state: { timetable: halfPast, settledUntil: time("02:40") } });
     const { state } = step as Step & { kind: "note" };
-    const later = contextAt("02:50", { joined: "02:40", timetable: halfPast });
+    const later = contextAt("02:50", { timetable: halfPast });
     expect(summarize(nextStep(state, later))).toEqual(["wait until 03:30"]);
   });
 
   it("still starts a run that was due under the previous spec", () => {
-    const context = contextAt("03:10", { joined: "03:05", timetable: halfPast });
+    const context = contextAt("03:10", { replacesAt: time("03:05").getTime(), timetable: halfPast });
     const step = nextStep(stateOf("02:00"), context);
     expect(summarize(step)).toEqual(["run 03:00", "03:00 running"]);
   });
-});
-
-it("nextStep() does not report its own write as a rival, although its estimate of the join time has changed", () => {
-  const context = contextAt("02:10", { timetable: { every: "2h" }, since: time("02:10").getTime() - 1 });
-  expect(nextStep(stateOf("02:10"), context)).not.toHaveProperty("rival");
 });

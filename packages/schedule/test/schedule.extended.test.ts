@@ -168,7 +168,7 @@ describe("Schedule when a run becomes due during another run", () => {
 });
 
 describe("Schedule after a deployment with a new spec", () => {
-  inFleet("uses the new times from the moment the new process joins", async (fleet) => {
+  inFleet("uses the new times after the old process's session has expired", async (fleet) => {
     const old = fleet.process("old", { cron: "*/2 * * * *" });
     await fleet.world.run("2.5m");
     old.kill();
@@ -199,7 +199,7 @@ describe("Schedule callback", () => {
     });
     await fleet.world.run("61s");
     await fleet.query(async (client) => {
-      const [leaseName = ""] = (await client.children(path)).filter((name) => name !== "state");
+      const [leaseName = ""] = (await client.children(path)).filter((name) => name.includes("turn-"));
       await client.delete(`${path}/${leaseName}`);
     });
     await fleet.world.run("1s");
