@@ -34,6 +34,7 @@ const formats = {
   // a7eeb4b9 and e0e7384f write this format.
   6: join(import.meta.dirname, "data/format-6"),
   // A record of a configuration's history has `repeats`, and its index has `earlier`. A service has a drain record.
+  // Each process of a schedule shows its spec in a znode.
   7: join(import.meta.dirname, "data/format-7"),
 };
 let server: EmbeddedServer;
@@ -330,4 +331,30 @@ test("a drain keeps the changes in a drain record of format 7", async () => {
   await setEnabled(client, "/services/odd/text", false, {}, {});
   const record: unknown = JSON.parse(Buffer.from((await client.get("/services/odd")).data ?? []).toString());
   expect(record).toMatchObject({ changes: ["drained", "text"].map((id) => ({ id, enabled: false })) });
+});
+
+test("a schedule keeps its stored spec while the spec's znode of format 7 is live", async () => {
+  await open(formats[7]);
+  const path = "/schedules/live";
+  const names = (await client.children(path)).filter((name) => name !== "state");
+  for (const name of names) await client.delete(`${path}/${name}`);
+  const shown = await client.create(`${path}/${names.find((name) => name.startsWith("run-"))}`, null, {
+    mode: "ephemeral",
+  });
+  const schedule = new Schedule(client, path, { every: "1h", id: "new" });
+  const stop = new AbortController();
+  const running = schedule.run(() => {}, { signal: stop.signal });
+  const storedSpec = async (): Promise<unknown> => (await readSchedule(client, path))?.timetable;
+  // A process with a spec that applies would store it before its second run.
+  for (const _ of [1, 2]) {
+    const at = await schedule.trigger();
+    await eventually(async () =>
+      expect(await schedule.history()).toContainEqual(expect.objectContaining({ at, outcome: "done" })),
+    );
+  }
+  expect(await storedSpec()).toEqual({ every: "1d" });
+  await client.delete(shown.path);
+  await eventually(async () => expect(await storedSpec()).toEqual({ every: "1h" }));
+  stop.abort();
+  await running;
 });

@@ -134,6 +134,10 @@ while ((await reporter.instances()).filter(({ state }) => state !== "behind").le
 // Drain records exist from format 7 on.
 await setEnabled(client, "/services/odd/drained", false, {}, {});
 
+// The znodes that show a schedule's spec exist from format 7 on.
+new Schedule(client, "/schedules/live", { every: "1d", id: "old" }).run(() => {}).catch(() => {});
+while ((await client.exists("/schedules/live/state")) === undefined) await pause(10);
+
 const { zxid, znodes } = server.snapshot();
 const kept = znodes.filter(({ path }) => !path.startsWith("/zookeeper")).map(({ acl: _open, ...znode }) => znode);
 await writeFile(

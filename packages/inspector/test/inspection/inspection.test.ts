@@ -153,6 +153,8 @@ test("updates() reports a schedule's past and upcoming runs", async () => {
       nextMs: expect.arrayContaining([expect.any(Number)]) as unknown,
     }),
   );
+  // The znode that shows the process's spec belongs to the schedule.
+  expect(reader.item("group", "/nightly")).toBeUndefined();
   stop.abort();
   await running.catch(() => {});
 });

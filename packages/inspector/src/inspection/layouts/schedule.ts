@@ -6,6 +6,7 @@ import type { Layout } from "./layout.ts";
 import { decodeText, listParticipants, omittedCount, participantOf, truncate } from "./participant.ts";
 
 const marker = "turn-";
+/** A node-cron run in progress, or the znode that shows the spec of a process. */
 const run = /^run-[\da-f-]{36}$/;
 
 const maxPast = 100;
