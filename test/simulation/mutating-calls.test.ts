@@ -29,6 +29,7 @@ function normalize(value: unknown): string {
     .replace(/[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}/g, "UUID")
     .replace(/\d{4}-\d\d-\d\dT[\d:.]+Z/g, "TIME")
     .replace(/-g[\da-z]{6,10}-/g, "-G-")
+    .replace(/-age\d+-/g, "-AGE-")
     .replace(/\b[\da-z]{16,20}\b/g, "TOKEN")
     .replace(/\d{10,}/g, "N");
 }

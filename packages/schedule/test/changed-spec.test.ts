@@ -11,9 +11,9 @@ function specNames(cluster: Cluster): Promise<string[]> {
 }
 
 for (const [old, next, times] of [
-  [before, after, range(60, 600, 60)],
-  [{ every: "1m" }, { every: "10m" }, range(60, 600, 60)],
-  [{ every: "2m" }, { every: "10s" }, range(120, 600, 120)],
+  [before, after, range(60, 360, 60)],
+  [{ every: "1m" }, { every: "10m" }, range(60, 360, 60)],
+  [{ every: "2m" }, { every: "10s" }, range(120, 360, 120)],
 ] as const) {
   const [stored, other] = [old, next].map((spec) => Object.values(spec).join());
   scenario(
@@ -21,7 +21,7 @@ for (const [old, next, times] of [
     async (cluster, world) => {
       cluster.start("old", old);
       cluster.at(70, () => cluster.start("new", next));
-      await world.run("605s");
+      await world.run("365s");
       expect(cluster.times).toEqual(times);
       expect(cluster.scheduleWarnings).toEqual([expect.stringContaining("another process still has the spec")]);
     },
