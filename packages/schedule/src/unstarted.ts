@@ -26,8 +26,13 @@ export function unstartedRuns({ fires }: ScheduleState): StoredRun[] {
   );
 }
 
-/** Whether the process of the last run may still mark it. */
+/**
+ * Whether the process of the last run, or of a triggered one, may still mark it. The holder finds other marks with its
+ * periodic read of the state, which stops during a pause.
+ */
 export function mayBeMarked({ fires }: ScheduleState): boolean {
   const last = fires.findLast(({ outcome }) => outcome !== "skipped");
-  return (last?.outcome === "running" || last?.outcome === "interrupted") && !isUnstarted(last);
+  return fires
+    .filter((record) => record === last || record.trigger !== undefined)
+    .some((record) => (record.outcome === "running" || record.outcome === "interrupted") && !isUnstarted(record));
 }

@@ -77,6 +77,18 @@ describe("a run whose process loses its session between the claim and the callba
     expect(await cluster.outcomes()).toEqual(["done"]);
   });
 
+  scenario("is executed during a pause if another triggered run has ended since", async (cluster, world) => {
+    const options = { every: "1d" };
+    await cluster.operate((client) => new Schedule(client, path, options).pause());
+    startCutOff(cluster, options, 120_000);
+    await cluster.operate((client) => triggerSchedule(client, path));
+    await world.run("5s");
+    cluster.start("other", options);
+    await cluster.operate((client) => triggerSchedule(client, path));
+    await world.run("5m");
+    expect(await cluster.outcomes()).toEqual(["done", "done"]);
+  });
+
   scenario("stays interrupted if that process dies", async (cluster, world) => {
     const process = startCutOff(cluster, { every: "10m" }, 30_000);
     cluster.at(605, () => process.kill());
