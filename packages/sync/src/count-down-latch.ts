@@ -268,7 +268,9 @@ export class CountDownLatch {
   async #countAfter(id: string, { czxid, before, after }: Counted, inner: CallOptions): Promise<number> {
     const isSameRound = after?.mzxid === before.stat.mzxid;
     if (czxid === undefined) return isSameRound ? this.#remaining(after.numChildren) : before.count;
-    if (isSameRound && (after.pzxid === czxid || before.count <= 1)) return this.#remaining(after.numChildren);
+    // `after` precedes a write that was retried, so it includes this count-down only if its pzxid says so.
+    if (isSameRound && after.pzxid === czxid) return this.#remaining(after.numChildren);
+    if (isSameRound && before.count <= 1) return 0;
     const ranking = () =>
       attemptWhenConnected(this.#client, inner.signal, (session) => rankOf(session, this.path, id, czxid));
     // NoAuthError would say that the call has not counted.

@@ -58,6 +58,17 @@ describe.for(releases)("CountDownLatch.wait() of a paused process, on ZooKeeper 
     }));
 });
 
+test("CountDownLatch.countDown() returns 0 for the last count-down if the server throttles requests", () =>
+  simulate({ runs: 2 }, async (world) => {
+    const ensemble = world.ensemble({ members: 1 });
+    const client = await connect(ensemble.connectString, { logger: false });
+    ensemble.throttle(1, 0.2);
+    for (let index = 0; index < 30; index++) {
+      const latch = new CountDownLatch(client, `${path}-${index}`, { count: 2 });
+      expect([await latch.countDown(), await latch.countDown()]).toMatchObject([{ count: 1 }, { count: 0 }]);
+    }
+  }));
+
 describe("DoubleBarrier.leave(), if the round ends without a record,", () => {
   /** Member `a` waits in `leave()` while `b` and the whole directory disappear. */
   async function resultOfLeave(world: World, hasGuest: boolean): Promise<unknown> {
