@@ -57,3 +57,42 @@ it("proclaim() rejects if the server closes the connection at each attempt", asy
   );
   expect(data).toBe("");
 });
+
+describe("proclaim() calls that wait for an earlier call", () => {
+  it("are merged into one write of the newest data", async () => {
+    await using server = await EmbeddedServer.start();
+    await using client = await connect(server.connectString);
+    const latch = new LeaderLatch(client, "/leader");
+    await latch.run(async (term) => {
+      await Promise.all(Array.from({ length: 100 }, (_, index) => term.proclaim(`step ${index}`)));
+      expect(Buffer.from((await latch.leader())?.data ?? []).toString()).toBe("step 99");
+      expect((await client.get("/leader")).stat.version).toBe(2);
+    });
+  });
+
+  it("publish the newest data that is not rejected", async () => {
+    const data = await proclaimedAfter((latch) =>
+      Promise.all([
+        ...["first", "second", "third"].map((each) => latch.proclaim(each)),
+        expect(latch.proclaim("x".repeat(2 ** 21))).rejects.toMatchObject({ code: "TOO_LARGE" }),
+      ]),
+    );
+    expect(data).toBe("third");
+  });
+
+  it("reject without a write if the newest one may have been applied", async () => {
+    const data = await proclaimedAfter(async (latch, server) => {
+      const controller = new AbortController();
+      const first = latch.proclaim("first");
+      const calls = Promise.allSettled([
+        latch.proclaim("second"),
+        latch.proclaim("third", { signal: controller.signal }),
+      ]);
+      await first;
+      void server.failNext({ op: "multi", when: "after" }).settled.then(() => controller.abort());
+      const unknown = { reason: { outcome: "unknown" } };
+      expect(await calls).toMatchObject([unknown, unknown]);
+    });
+    expect(data).toBe("third");
+  });
+});
