@@ -6,4 +6,4 @@ export function testLogger<Levels extends Partial<Logger>>(levels: Levels): Logg
 }
 
 /** The warnings of a program that conflicts with another version of itself. */
-export const mixedVersions: RegExp = /also in use as|has used the spec|no "initial"|get no shards until/;
+export const mixedVersions: RegExp = /also in use as|still has the spec|no "initial"|get no shards until/;

@@ -5,7 +5,7 @@ import type { ChangeWatch } from "./change-watch.ts";
 import { type Control, controlPath, decodeControl, noControl, pausedSince, pendingTriggers } from "./control.ts";
 import { pendingTimes } from "./next-step.ts";
 import { isOfNewProcess } from "./seniority.ts";
-import type { Times } from "./spec.ts";
+import type { ScheduleSpec, Times } from "./spec.ts";
 import { isRunning, type ScheduleState, type StoredRun } from "./state.ts";
 import { isInFuture, type StateStore } from "./state-store.ts";
 
@@ -29,6 +29,8 @@ export interface Waiter {
   readonly logger: Logger;
   /** Whether this process still yields runs to older processes. */
   readonly isNew: () => boolean;
+  /** Called at each check with the stored spec and the server time. */
+  readonly onSpec: (stored: ScheduleSpec | undefined, now: number) => void;
 }
 
 /**
@@ -59,6 +61,7 @@ export async function superviseHolder(own: ContenderNode, waiter: Waiter, signal
       const startedAt = timers.performance.now();
       const node = await ignoreNoNode(session.get(waiter.store.path));
       const state = await waiter.store.observe(node);
+      waiter.onSpec(state?.timetable, checkedAt);
       if (node !== undefined && state !== undefined) {
         await evictIdle(own, waiter, { now: checkedAt, startedAt, control, state, version: node.stat.version }, signal);
       }

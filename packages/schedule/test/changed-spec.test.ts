@@ -113,3 +113,16 @@ scenario("a waiter with another spec takes over at the stored times if the holde
   await world.run("62s");
   expect(cluster.times).toEqual([60]);
 });
+
+for (const [role, startsAt] of [
+  ["holds", 5],
+  ["waits for", 70],
+] as const) {
+  scenario(`run() warns if another spec has kept it idle while it ${role} the lease`, async (cluster, world) => {
+    cluster.start("old", { cron: "1 0 * * *", timeZone: "UTC" });
+    cluster.at(startsAt, () => cluster.start("new", { every: "1m" }));
+    await world.run("14m");
+    expect(cluster.times).toEqual([60]);
+    expect(cluster.scheduleWarnings).toEqual([expect.stringContaining("another process still has the spec")]);
+  });
+}
