@@ -301,6 +301,9 @@ class Merge {
         this.pinnedKeys.set(key, isNew ? "literal" : "assignment");
         return this.#echo(key, storedItem === null ? unstored : here, item, at) ?? storedItem;
       }
+      // Spares `#part()` a second comparison of what is usually most of the document.
+      if (isUntouched && !isMoved && storedItem !== undefined && this.#context.byDraft.get(item) === here)
+        return storedItem;
       if (!isMerged || !isUntouched || (isReference(item) && storedItem !== undefined))
         return isNew && this.#isEchoed(here, item)
           ? this.#echo(key, here, item, at)

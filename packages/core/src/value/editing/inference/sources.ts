@@ -91,6 +91,7 @@ export function partAt({ stored, output, members }: DraftPart, key: string): Dra
 export function linkDraft(stored: unknown, output: unknown, draft: unknown): Links {
   const reads: Reads = { isObserved: false, values: new Set() };
   const byDraft = new Map<unknown, DraftPart>();
+  let hasUnstoredKeys = false;
 
   const link = (origin: Origin, copy: unknown, parent?: OpenPart): DraftPart => {
     const part = newPart(origin, parent);
@@ -122,7 +123,10 @@ export function linkDraft(stored: unknown, output: unknown, draft: unknown): Lin
         (members ??= new Map()).set(key, inner);
         if (inner.shown !== inner.output) show(key, inner.shown);
       }
-      if (!isStored || (storedObject[key] === null && object[key] !== null)) observeAssignment(part, copy, key, reads);
+      if (!isStored || (storedObject[key] === null && object[key] !== null)) {
+        hasUnstoredKeys = true;
+        observeAssignment(part, copy, key, reads);
+      }
     }
     part.members = members;
     if (storedObject === object) return;
@@ -151,7 +155,7 @@ export function linkDraft(stored: unknown, output: unknown, draft: unknown): Lin
     reads.isObserved = true;
     const result = await change(given as never);
     reads.isObserved = false;
-    touchLiterals(root, isRecord(result) || Array.isArray(result) ? result : given);
+    if (hasUnstoredKeys) touchLiterals(root, isRecord(result) || Array.isArray(result) ? result : given);
     return result;
   };
 
