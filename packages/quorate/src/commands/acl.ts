@@ -1,6 +1,6 @@
 import type { NodeAcl } from "@quorate/core";
 import type { Command } from "commander";
-import { awaitWrite, optionalRead, serverCommand, setConnectedAction } from "../cli/command.ts";
+import { optionalRead, serverCommand, setConnectedAction } from "../cli/command.ts";
 import { parseVersion } from "../cli/option-values.ts";
 import { safeLine } from "../cli/safe-text.ts";
 
@@ -16,7 +16,7 @@ export function acl(): Command {
       arguments: [["<path>", ""]],
       summary: "Show or replace a znode's access control list",
       details:
-        "Entries are scheme:id:perms, as in zkCli.sh; perms are c(reate) d(elete) r(ead) w(rite) a(dmin). --set also accepts open (full access for anyone), read (read access for anyone) and creator (full access for the identities in --auth-file).",
+        "Entries are scheme:id:perms, as in zkCli.sh; perms are c(reate) d(elete) r(ead) w(rite) a(dmin). --set also accepts open (full access for anyone), read (read access for anyone) and creator (full access for the identities in --auth-file). A configuration's history gets the same ACL.",
       examples: [
         ["acl /config", "print the ACL"],
         ["acl /config --set world:anyone:r,digest:ops:HASH=:cdrwa", "replace it"],
@@ -37,8 +37,8 @@ export function acl(): Command {
     };
     if (set === undefined) return out.result(...resultOf(await client.getAcl(path, { signal })));
     const entries = parseAcl(set);
-    const setting = client.setAcl(path, entries, { signal, ...(version === undefined ? {} : { version }) });
-    const stat = await awaitWrite(setting, "whether the ACL was replaced");
+    const { setAclWithHistory } = await import("./config/history-acl.ts");
+    const stat = await setAclWithHistory(run, path, entries, version);
     // Only the server knows the identities that `creator` stands for. The new ACL may forbid this read.
     const stored = await optionalRead(run, (options) => client.getAcl(path, options));
     const isSame = stored?.stat.czxid === stat.czxid && stored.stat.aversion === stat.aversion;
