@@ -5,7 +5,7 @@ import type { EmbeddedServer } from "@quorate/testing";
 import { applyPatch } from "diff";
 import { afterEach, beforeAll, describe, expect, test, vi } from "vitest";
 import { zookeeperForFile } from "../../../../test/support/zookeeper.ts";
-import { type Called, call } from "../support/call.ts";
+import { Call, type Called, call } from "../support/call.ts";
 
 let server: EmbeddedServer;
 let client: Client;
@@ -89,6 +89,37 @@ describe("format detection", () => {
       expect(await config("get", path, "--format", "text")).toMatchObject({ status: 0, stdout: text });
     },
   );
+
+  test.each([
+    "retry=true\nretry.max=3\n",
+    "# log.level = info\n",
+    "limit/eu=3\n",
+    'greeting="hi"\nhost=db\n',
+    "port:8080\n",
+    "server.port 8080\n",
+  ])("config get and watch print the properties %j, which are neither TOML nor JSON", async (text) => {
+    const path = `/${count++}`;
+    expect(await config("set", path, "--file", await file("app.properties", text))).toMatchObject({ status: 0 });
+    expect(await config("get", path)).toMatchObject({ status: 0, stdout: text });
+    const watching = new Call(["config", "watch", path, "--json"], server);
+    await watching.says('"version"');
+    watching.interrupt();
+    expect(JSON.parse((await watching.result).stdout)).toMatchObject({ text });
+  });
+
+  test("config set changes properties that have a key and its sub-key without --format", async () => {
+    const path = await stored("retry=true\nretry.max=3\n");
+    expect(await config("set", path, "retry=true\nretry.max=4\n")).toMatchObject({ status: 0 });
+  });
+
+  test("config set replaces YAML with JSON that repeats a key only with --format", async () => {
+    const path = await stored("a: 1");
+    const json = await file("app.json", '{"//": "a", "//": "b"}');
+    const rejected = { status: 2, stderr: expect.stringMatching(/not valid yaml: duplicate key.*--format/) };
+    expect(await config("set", path, "--file", json)).toMatchObject(rejected);
+    expect(await textOf(path)).toBe("a: 1");
+    expect(await config("set", path, "--file", json, "--format", "json")).toMatchObject({ status: 0 });
+  });
 
   test("config set and rollback change the format only with --format", async () => {
     const path = await stored('{"a": 1}');

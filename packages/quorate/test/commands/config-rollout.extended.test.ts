@@ -62,8 +62,9 @@ async function polling(): Promise<Call> {
 }
 
 function expectOutcome({ status, stdout }: Called, expected: number, state: string, instances: object[]): void {
-  const document = { path, text: expect.any(String), version: 1, mzxid: expect.any(String), state, instances };
+  const document = { path, version: 1, mzxid: expect.any(String), state, instances };
   expect([status, JSON.parse(stdout)]).toMatchObject([expected, document]);
+  expect(JSON.parse(stdout)).not.toHaveProperty("text");
 }
 
 test("config status exits with 3 if no instance reports", async () => {
@@ -110,11 +111,36 @@ test("--wait exits with 4 if another write replaces the version", async () => {
   expectOutcome(await running.result, 4, "replaced", [{ id: "slow" }]);
 });
 
-test("--wait warns of an instance that stops reporting", async () => {
+test("--wait exits with 7 if an instance stops reporting before it has reported the version", async () => {
   await stuck("slow");
   const running = await polling();
   await client.delete(`${reports}/stuck`);
-  expect((await running.result).stderr).toContain("stopped reporting during the wait: slow");
+  const called = await running.result;
+  expectOutcome(called, 7, "gone", []);
+  expect(called.stderr).toMatch(/stopped reporting before they applied it: slow; .*--min-instances/);
+});
+
+test("--wait exits with 0 if an instance stops after it has applied the version", async () => {
+  const early = await instance("early");
+  await stuck("slow");
+  const running = await polling();
+  await eventually(async () => (await early.instances())[0]?.state === "applied");
+  // Each poll starts with a sync, so the second sync follows a poll that has read the report.
+  const sync = vi.spyOn(Object.getPrototypeOf(client) as Client, "sync");
+  await eventually(() => sync.mock.calls.length >= 2);
+  await early.close();
+  await eventually(async () => (await client.children(reports)).length === 1);
+  const seen = String((await client.exists(path))?.mzxid);
+  const report = { format: 1, id: "slow", version: 1, mzxid: seen, source: "server", seen };
+  await client.set(`${reports}/stuck`, JSON.stringify(report));
+  expectOutcome(await running.result, 0, "applied", [{ id: "slow" }]);
+});
+
+test("--wait writes nothing if it cannot list the instances", async () => {
+  await stuck("slow");
+  await client.setAcl(reports, [{ perms: 2, id: { scheme: "world", id: "anyone" } }]);
+  expect(await config("set", path, "{}", "--wait")).toMatchObject({ status: 5 });
+  expect((await client.exists(path))?.version).toBe(0);
 });
 
 test.each([
@@ -211,8 +237,10 @@ test("export keeps the history of a configuration whose name ends with @instance
 });
 
 test.each([
-  ["applied", 0, ["set", path, '{"on":false}', "--wait"]],
-  ["applied", 0, ["rollback", path, "0", "--wait"]],
+  ["gone", 7, ["set", path, '{"on":false}', "--wait"]],
+  ["gone", 7, ["rollback", path, "0", "--wait"]],
+  ["applied", 0, ["set", path, '{"on":false}', "--wait", "--min-instances=1"]],
+  ["rejected", 1, ["set", path, "{}", "--wait"]],
   ["rejected", 1, ["set", path, "{}", "--wait", "--min-instances=2"]],
   ["behind", 7, ["set", path, '{"on":false}', "--wait=1ms", "--min-instances=2"]],
 ] as const)("--wait names an instance that the write ends, in the state %s (%i) of %j", async (state, status, args) => {
@@ -229,7 +257,7 @@ test.each([
   });
   const called = await config(...args, "--json");
   expect([called.status, JSON.parse(called.stdout)]).toMatchObject([status, { state, gone: ["crashed"] }]);
-  expect(called.stderr).toContain("stopped reporting during the wait: crashed");
+  expect(called.stderr).toMatch(/stopped reporting .*: crashed/);
 });
 
 test("--min-instances waits for an instance that starts after the write", async () => {

@@ -225,3 +225,24 @@ test("config set --schema does not warn of keys that the schema lists, and does 
   const { stderr } = await config("set", "/app", '{"hosts":{"a":1},"typo":1}', "--schema", listing);
   expect(stderr).toBe("warning: the schema ignores these keys of the text: typo\n");
 });
+
+test.each([["set", "on=true\nn=3"], ["edit"], ["rollback", "0"]])(
+  "config %s --schema requires --format if the document can be TOML or properties",
+  async (name, ...args) => {
+    skipWithout("POSIX commands");
+    vi.stubEnv("VISUAL", "printf on=false >");
+    for (const n of [1, 2]) await config("set", "/app", `on=true\nn=${n}`, "--format", "toml");
+    const write = [name, "/app", ...args, "--schema", schema];
+    const rejected = await config(...write);
+    expectRejected(rejected, "--format toml or --format properties");
+    expect(rejected.stderr).not.toContain("your edits");
+    expect(await stored()).toBe("on=true\nn=2");
+    expect(await config(...write, "--format", "toml")).toMatchObject({ status: 0 });
+  },
+);
+
+test("config set --schema needs no --format if the file's extension tells TOML from properties", async () => {
+  await client.create("/app", "on=false");
+  const toml = await file("app.toml", "on=true");
+  expect(await config("set", "/app", "--file", toml, "--schema", schema)).toMatchObject({ status: 0 });
+});

@@ -147,3 +147,24 @@ test("config set accepts YAML with 120 aliases, and rejects aliases that expand 
     stderr: expect.stringContaining("when its aliases are expanded"),
   });
 });
+
+const writes = [["set", "2"], ["edit"], ["rollback", "0"]];
+
+test.each(writes)("config %s exits with 4 and writes nothing if the znode is ephemeral", async (name, ...args) => {
+  vi.stubEnv("EDITOR", "printf 2 >");
+  const group = `/group-${name}`;
+  await client.create(`${group}/a`, "1", { mode: "ephemeral", parents: true });
+  const rejected = { status: 4, stderr: expect.stringMatching(/ephemeral.*quorate set/) };
+  expect(await call(["config", name, `${group}/a`, ...args], server)).toMatchObject(rejected);
+  expect([await client.children(group), (await client.exists(`${group}/a`))?.version]).toEqual([["a"], 0]);
+});
+
+test.each(writes)("config %s --json prints the version without the text", async (name, ...args) => {
+  skipWithout("POSIX commands");
+  vi.stubEnv("EDITOR", "printf 2 >");
+  const path = `/printed/${name}`;
+  for (const text of ["0", "1"]) await call(["config", "set", path, text], server);
+  const result: unknown = JSON.parse((await call(["config", name, path, ...args, "--json"], server)).stdout);
+  expect(result).toMatchObject({ path, version: 2 });
+  expect(result).not.toHaveProperty("text");
+});

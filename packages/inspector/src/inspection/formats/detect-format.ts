@@ -23,6 +23,8 @@ const maxLineLength = 500;
 const tomlHeader = /^\[\[?[\w\s."'-]+\]\]?\s*(?:#.*)?$/;
 const assignment = /^(?:"[^"]*"|'[^']*'|\\.|[^\s=:\\"'<])+\s*=\s*(.*)$/;
 const tomlScalar = /^(?:true|false|[+-]?(?:0|[1-9][\d_]*)(?:\.\d+)?|\d{4}-\d\d-\d\d[\dTZ:.+-]*)(?:\s+#.*)?$/;
+/** `port:80` or `server.port 80`. */
+const otherProperty = /^(?:[\w.-]+:|[\w-]+\.[\w.-]+\s)/;
 const yamlMarker = /^(?:%YAML|(?:---|-|\?|&\w+|!!\w+)(?:\s|$))/;
 const yamlKey = /^(?:"[^"]*"|'[^']*'|[^\s=]+)\s*:(?:\s|$)/;
 const yamlKeyWithSpaces = /^[^=:]+:(?:\s|$)/;
@@ -45,6 +47,19 @@ export function formatsOfText(text: string): readonly ConfigFormat[] {
   // One line with a colon after several words is more likely a sentence.
   const isMapping = lines.length > 1 && lines.slice(0, 2).every((line) => yamlKeyWithSpaces.test(line));
   return isMapping ? ["yaml"] : [];
+}
+
+/**
+ * Whether a string has only comments, or starts with a property and has no TOML table. Every string is valid as
+ * properties, so parsing cannot tell them from a broken document.
+ */
+export function mayBeProperties(text: string): boolean {
+  const lines = significantLines(text);
+  const [first] = lines;
+  if (first === undefined) return text.trim() !== "";
+  const [apparent] = formatsOfText(text);
+  if (apparent === "json" || apparent === "yaml" || lines.some((line) => tomlHeader.test(line))) return false;
+  return assignment.test(first) || otherProperty.test(first);
 }
 
 /** The first lines, without indentation, blank lines and the comments of any format. */
@@ -70,5 +85,11 @@ function formatsOfAssignments(lines: readonly string[]): readonly ConfigFormat[]
   const quoted = values.filter((value) => /^(?:["'[]|\{.*=)/.test(value)).length;
   const bare = values.filter((value) => !tomlScalar.test(value)).length - quoted;
   if (quoted > 0 && quoted >= bare) return ["toml"];
-  return bare === 0 ? ["toml", "properties"] : ["properties"];
+  return bare === 0 && !hasKeyWithSubKey(lines) ? ["toml", "properties"] : ["properties"];
+}
+
+/** In TOML, `retry` cannot be both a value and the table of `retry.max`. */
+function hasKeyWithSubKey(lines: readonly string[]): boolean {
+  const keys = new Set(lines.flatMap((line) => /^([\w.-]+)\s*=/.exec(line)?.[1] ?? []));
+  return [...keys].some((key) => [...key.matchAll(/\./g)].some(({ index }) => keys.has(key.slice(0, index))));
 }

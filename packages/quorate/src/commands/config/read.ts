@@ -13,7 +13,7 @@ import {
   show,
   versionJson,
 } from "./store.ts";
-import { assertReadable, detectFormat } from "./validation.ts";
+import { assertReadable, detectFormat, readableFormat } from "./validation.ts";
 
 export function getConfig(): Command {
   const command = serverCommand(
@@ -61,7 +61,7 @@ export function watchConfig(): Command {
     await out.withoutProgress(async () => {
       let { format } = options;
       for await (const version of watcher.watch({ signal })) {
-        const detected = format ?? detectFormat(path, version.value);
+        const detected = format ?? (await readableFormat(path, version.value));
         const problem = await parseProblem(version.value, detected);
         if (problem !== undefined) {
           const reason = problem.kind === "limit" ? problem.message : "does not parse";
@@ -70,7 +70,9 @@ export function watchConfig(): Command {
           continue;
         }
         // Applications keep their codec, so later versions must have the format of the first unambiguous one.
-        if (storedFormats(path, version.value).length < 2) format = detected;
+        const isCertain =
+          storedFormats(path, version.value).length < 2 && detected === detectFormat(path, version.value);
+        if (isCertain) format = detected;
         const by = version.author === undefined ? "" : `, by ${safeLine(version.author)}`;
         const text = `${out.colors.dim(timeOfDay())}  version ${version.version}${by}  ${safeLine(version.value.slice(0, 100)).slice(0, 100)}`;
         out.event(versionJson(path, version), text);

@@ -8,6 +8,7 @@ import { codeOf, ExitStatus, UsageError, userCode } from "../../cli/exit-status.
 import { messageOf } from "../../cli/output.ts";
 import type { Run } from "../../cli/run.ts";
 import { safeLine } from "../../cli/safe-text.ts";
+import { assertUnambiguous } from "./validation.ts";
 
 type Module = { readonly default?: Module } & Partial<Schema>;
 
@@ -28,6 +29,7 @@ export async function loadSchema(file: string | undefined, { out, signal }: Run)
   const schema = [module.default, module.default?.default].find((one) => one?.["~standard"]?.validate !== undefined);
   if (schema === undefined) throw new UsageError(`the default export of ${file} must be a Standard Schema`);
   return async (write, what) => {
+    assertUnambiguous(write);
     const format = new Format((await codecNamed(formatOfWrite(write))) as LoadedCodec, schema as Schema);
     const result = await runUserCode(async () => format.read(Buffer.from(write.text)), signal);
     if (result.kind === "missing") throw new UsageError(`${what} is empty, which readers treat as missing`);

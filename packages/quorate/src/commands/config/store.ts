@@ -4,10 +4,11 @@ import { type Client, NoNodeError } from "@quorate/core";
 import { decompress, historyPathOf, utf8 } from "@quorate/core/internal";
 import { type ConfigFormat, configFormats, type HistoryHazard } from "@quorate/inspector/parts";
 import { type Command, Option } from "commander";
+import { CommandError, ExitStatus } from "../../cli/exit-status.ts";
 import { parseCount } from "../../cli/option-values.ts";
 import type { Output } from "../../cli/output.ts";
-import { safeText } from "../../cli/safe-text.ts";
-import { requireStat } from "../../cli/stat.ts";
+import { safeLine, safeText } from "../../cli/safe-text.ts";
+import { kindOf, requireStat } from "../../cli/stat.ts";
 import { defaultAuthor } from "../../cli/user.ts";
 
 export interface ConfigOptions {
@@ -59,10 +60,22 @@ export async function requireConfigOrHistory(client: Client, path: string, signa
   });
 }
 
-export function versionJson(path: string, { value, version, mzxid, author, time }: ConfigVersion<string>): object {
+/** The value would end with its owner's session, and the history would stay among the owner's peers. @throws CommandError */
+export async function assertNotEphemeral(client: Client, path: string, signal: AbortSignal): Promise<void> {
+  const stat = await client.exists(path, { signal });
+  if (stat === undefined || kindOf(stat) !== "ephemeral") return;
+  const message = `${safeLine(path)} is an ephemeral znode, not a configuration; to change its data, use 'quorate set'`;
+  throw new CommandError(message, ExitStatus.conflict);
+}
+
+export function versionJson(path: string, version: ConfigVersion<string>): object {
+  return { path, text: version.value, ...writeJson(path, version) };
+}
+
+/** Omits the text, which can have secrets: the result of a write often goes to a pipeline's log. */
+export function writeJson(path: string, { version, mzxid, author, time }: ConfigVersion<string>): object {
   return {
     path,
-    text: value,
     version,
     mzxid,
     ...(author === undefined ? {} : { author }),

@@ -3,6 +3,7 @@ import {
   type ConfigWrite,
   formatOfName,
   formatsOfText,
+  mayBeProperties,
   parseProblem,
   storedFormats,
   type TextProblem,
@@ -39,9 +40,31 @@ export async function restoringWrite(path: string, stored: string, text: string)
   };
 }
 
+/** The format in which to read a stored document: the detected one, or properties if only that format parses it. */
+export async function readableFormat(path: string, text: string): Promise<ConfigFormat> {
+  const detected = detectFormat(path, text);
+  if (formatOfName(path) !== undefined || !mayBeProperties(text)) return detected;
+  return (await parseProblem(text, detected))?.kind === "syntax" ? "properties" : detected;
+}
+
+/**
+ * A schema must see the application's value, and `port = 80` is a number in TOML but a string in properties.
+ *
+ * @throws UsageError if nothing indicates which of several formats the write has
+ */
+export function assertUnambiguous({ path, stored, format, declared = [] }: ConfigWrite): void {
+  if (format !== undefined) return;
+  const current = storedFormats(path, stored);
+  const common = declared.filter((one) => current.includes(one));
+  const candidates = [common, declared, current].find(({ length }) => length > 0) ?? [];
+  if (candidates.length < 2) return;
+  const options = candidates.map((one) => `--format ${one}`).join(" or ");
+  throw new UsageError(`--schema needs the format of ${path}, which its text does not show; pass ${options}`);
+}
+
 /** @throws CommandError with the position of the syntax error */
 export async function assertReadable(path: string, text: string, format: ConfigFormat | undefined): Promise<void> {
-  const problem = await parseProblem(text, format ?? detectFormat(path, text));
+  const problem = await parseProblem(text, format ?? (await readableFormat(path, text)));
   if (problem === undefined) return;
   const advice =
     format === undefined && problem.kind !== "limit"
