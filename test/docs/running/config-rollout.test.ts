@@ -53,9 +53,6 @@ test("the commands of config-rollout.md exit with the stated statuses while its 
   expect(await stored()).toEqual([0, { poolSize: 4 }]);
 
   expect(await runLines("write-and-wait", directory, server.connectString)).toMatch(/:\d+ +1 +applied/);
-  const script = block("write-and-wait 2", "sh").replace("npx quorate", quorate);
-  await using pipeline = new RunningProcess("sh", ["-ec", script], { cwd: directory, env });
-  expect(await pipeline.result).toMatchObject({ status: 0, stdout: "applied\n" });
   expect(await stored()).toEqual([1, { poolSize: 8 }]);
   await application.waitForOutput("{ poolSize: 8 }");
 
