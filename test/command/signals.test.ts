@@ -1,6 +1,6 @@
 import { spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { writeFile } from "node:fs/promises";
+import { readFile, writeFile } from "node:fs/promises";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { join } from "node:path";
 import { connect } from "@quorate/core";
@@ -106,6 +106,85 @@ test("lock does not wait for a background process if the command exits by itself
   expect(await running.result).toMatchObject({ status: 0 });
 });
 
+/** Waits for the pid of `quorate`, which the script of `createJob()` prints. */
+async function parentOf(running: RunningProcess): Promise<number> {
+  return Number(await eventually(() => /parent (\d+)\./.exec(running.stdout)?.[1]));
+}
+
+test.each(["lock /killed", "lead /killed-leader", "schedule /killed-schedule --every 1s", "queue work /killed-queue"])(
+  "%s leaves no worker running after SIGKILL",
+  async (line) => {
+    if (line.startsWith("queue")) await called(["queue", "put", "/killed-queue", "{}"], options);
+    const job = await createJob();
+    await using running = new QuorateProcess([...line.split(" "), "--", ...job.argv], options);
+    using worker = await job.started();
+    running.kill("SIGKILL");
+    await worker.exited;
+    expect(await running.result).toMatchObject({ status: "SIGKILL" });
+  },
+);
+
+test.skipIf(!platformHas("/proc"))("lock leaves no job running if it is killed while the job starts", async () => {
+  const job = ["sh", "-c", "kill -KILL $PPID; exec sleep 300"];
+  await using running = new QuorateProcess(["lock", "/early", "--", ...job], options);
+  // The result waits for stdout, which the job keeps open.
+  expect(await running.result).toMatchObject({ status: "SIGKILL" });
+});
+
+test("a nested lock leaves no worker running after SIGKILL of the outer one", async () => {
+  const job = await createJob();
+  const inner = [process.execPath, bin, "lock", "/inner", "--", ...job.argv];
+  await using running = new QuorateProcess(["lock", "/outer", "--", ...inner], options);
+  using worker = await job.started();
+  running.kill("SIGKILL");
+  await worker.exited;
+  expect(await running.result).toMatchObject({ status: "SIGKILL" });
+});
+
+test("the job of lock gets SIGTERM and then SIGKILL if lock is stopped past its deadline", async () => {
+  const job = await createJob();
+  const flags = ["--session-timeout", "6s", "--kill-after", "2s"];
+  await using running = new QuorateProcess(["lock", "/stopped", ...flags, "--", ...job.argv], options);
+  using worker = await job.started();
+  running.kill("SIGSTOP");
+  await worker.exited;
+  running.kill("SIGCONT");
+  expect(await running.result).toMatchObject({ status: 123, stdout: expect.stringContaining("got SIGTERM") });
+});
+
+test("lock stops the worker before the release if a signal has ended only the script", async () => {
+  await using client = await connect(options.connect);
+  const job = await createJob();
+  const script = `echo "script $$."; ${job.argv.join(" ")}; true`;
+  const args = ["lock", "/orphan", "--kill-after", "1h", "--", "sh", "-c", script];
+  await using running = new QuorateProcess(args, options);
+  using worker = await job.started();
+  process.kill(Number(await eventually(() => /script (\d+)\./.exec(running.stdout)?.[1])), "SIGKILL");
+  await running.waitForOutput("got SIGTERM");
+  expect(await contendersAt(client, "/orphan")).toHaveLength(1);
+  worker.finish();
+  expect(await running.result).toMatchObject({ status: 137 });
+});
+
+test("lock kills a worker that ignores SIGTERM after a signal has ended only the script", async () => {
+  const job = ["sh", "-c", "trap '' TERM; sleep 300 & kill -KILL $$"];
+  await using running = new QuorateProcess(["lock", "/stubborn", "--kill-after", "50ms", "--", ...job], options);
+  // The result waits for stdout, which the worker keeps open.
+  expect(await running.result).toMatchObject({ status: 137 });
+});
+
+test.skipIf(!platformHas("/proc"))("lock signals and awaits a worker in another process group", async () => {
+  const job = await createJob();
+  const script = `timeout 300 "${process.execPath}" worker.cjs ${job.argv[2]}; true`;
+  await using running = new QuorateProcess(["lock", "/group", "--", "sh", "-c", script], options);
+  using worker = await job.started();
+  running.kill("SIGTERM");
+  await running.waitForOutput("got SIGTERM");
+  await running.waitForOutput(waiting);
+  worker.finish();
+  expect(await running.result).toMatchObject({ status: 143 });
+});
+
 const asInit = ["--pid", "--kill-child", "--mount-proc"];
 
 test.skipIf(spawnSync("unshare", [...asInit, "true"]).status !== 0)(
@@ -134,9 +213,9 @@ describe.skipIf(!isInstalled("script") || !platformHas("/proc"))("on a terminal"
     const job = await createJob();
     await using running = onTerminal(`lock /${signal} -- ${job.argv.join(" ")} | (trap '' INT; cat; echo piped)`);
     using worker = await job.started();
-    const pid = await eventually(() => /parent (\d+)\./.exec(running.stdout)?.[1]);
+    const pid = await parentOf(running);
     if (signal === "SIGINT") running.type("\x03");
-    else process.kill(Number(pid), signal);
+    else process.kill(pid, signal);
     await running.waitForOutput(`got ${signal}`);
     await running.waitForOutput(waiting);
     worker.finish();
@@ -149,10 +228,57 @@ describe.skipIf(!isInstalled("script") || !platformHas("/proc"))("on a terminal"
     await writeFile(join(options.cwd, "forwarding.sh"), script);
     await using running = onTerminal(`lock /forwarding -- ${job.argv.with(1, "forwarding.sh").join(" ")}`);
     using worker = await job.started();
-    process.kill(Number(await eventually(() => /parent (\d+)\./.exec(running.stdout)?.[1])), "SIGTERM");
+    process.kill(await parentOf(running), "SIGTERM");
     await running.waitForOutput("got SIGUSR2");
     worker.finish();
     expect((await running.result).stdout).not.toContain("got SIGTERM");
+  });
+
+  test("lock leaves no worker running after SIGKILL, and spares its pipeline", async () => {
+    const job = await createJob();
+    await using running = onTerminal(`lock /terminal-killed -- ${job.argv.join(" ")} | (cat; echo piped)`);
+    using worker = await job.started();
+    process.kill(await parentOf(running), "SIGKILL");
+    await worker.exited;
+    expect((await running.result).stdout).toContain("piped");
+  });
+
+  /** Runs `lock` in an interactive shell, and suspends it with Ctrl-Z. */
+  async function suspendLock(line: string) {
+    const job = await createJob();
+    const running = new RunningProcess("script", ["-qec", "sh -i", "/dev/null"], {
+      cwd: options.cwd,
+      env: { QUORATE_CONNECT: options.connect, SHELL: "/bin/sh" },
+      isTypedTo: true,
+    });
+    onTestFinished(() => running[Symbol.asyncDispose]());
+    running.type(`"${process.execPath}" "${bin}" lock ${line} -- ${job.argv.join(" ")}\n`);
+    const worker = await job.started();
+    onTestFinished(worker.finish);
+    const pid = await parentOf(running);
+    const isStopped = async (): Promise<boolean> => (await readFile(`/proc/${pid}/stat`, "utf8")).includes(") T ");
+    running.type("\x1a");
+    await running.waitForOutput("Stopped");
+    return { running, worker, isStopped };
+  }
+
+  test("lock continues its job after Ctrl-Z and fg, and stops it on Ctrl-C", async () => {
+    const { running, worker, isStopped } = await suspendLock("/resumed");
+    running.type('fg; echo "status $?."\n');
+    await eventually(async () => !(await isStopped()));
+    running.type("\x03");
+    await running.waitForOutput("got SIGINT");
+    await running.waitForOutput(waiting);
+    worker.finish();
+    await running.waitForOutput("status 7.");
+    expect(running.stdout).not.toContain("got SIGTERM");
+  });
+
+  test("the job of lock is killed before fg if Ctrl-Z outlasts the lease", async () => {
+    const { running, worker } = await suspendLock("/suspended --session-timeout 6s");
+    await worker.exited;
+    running.type('fg; echo "status $?."\n');
+    await running.waitForOutput("status 123.");
   });
 
   test("shell kills the remaining worker on a second Ctrl-C, and continues", async () => {

@@ -1,18 +1,19 @@
 import type { ChildProcess } from "node:child_process";
 import { constants } from "node:os";
 import { isatty } from "node:tty";
-import type { Lease } from "@quorate/core";
-import { pause } from "@quorate/core/internal";
+import { type Lease, LeaseLostError } from "@quorate/core";
+import { pause, peek } from "@quorate/core/internal";
 import type { Command } from "commander";
 import { enclosingShell } from "./enclosing-shell.ts";
 import { CommandError, codeOf, ExitStatus, statusOfSignal } from "./exit-status.ts";
 import type { Interrupt } from "./interrupt.ts";
-import { jobInOwnGroup, jobInSharedGroup } from "./job.ts";
+import { type JobScope, jobOf, ownChild, scopeOf } from "./job.ts";
 import { parseDuration } from "./option-values.ts";
 import { messageOf, type Output } from "./output.ts";
 import type { Run } from "./run.ts";
 import { safeLine } from "./safe-text.ts";
 import { spawnError, spawnProgram } from "./spawn.ts";
+import { type Supervision, startSupervisor } from "./supervision.ts";
 import { killProcessTree } from "./windows-process-tree.ts";
 
 const pollIntervalMs = 20;
@@ -25,6 +26,12 @@ export interface ChildOptions {
   readonly input?: Uint8Array;
   /** Aborts when the lease is lost or revoked, which stops the child. */
   readonly leaseSignal: AbortSignal;
+  /** Set if the child runs under a lease, which no process of the job may outlive. */
+  readonly lease?: {
+    remainingMs(): number;
+    /** Called if the supervisor has stopped the job, because this process did not run. Must abort `leaseSignal`. */
+    onExpired(): void;
+  };
   /** The delay between SIGTERM and SIGKILL, in milliseconds. */
   readonly killAfterMs: number;
   /** The source of signals, such as Ctrl-C, to forward to the child. */
@@ -37,40 +44,58 @@ export interface ChildOptions {
 
 /**
  * Runs a command with inherited stdio and resolves with its exit status. It never resolves before the command has
- * exited, so the caller cannot release its lease too early. After a signal, it also waits for the rest of the child's
- * process group. Windows has no signals: there, stopping the command terminates its process tree immediately.
+ * exited, so the caller cannot release its lease too early. After a signal, it also waits for the rest of the
+ * job. Windows has no signals: there, stopping the command terminates its process tree immediately.
  *
  * @throws CommandError if the command cannot be started, or the abort reason if a signal arrived first
  */
 export async function runChild(argv: readonly string[], options: ChildOptions): Promise<number> {
   options.interrupt.signal.throwIfAborted();
-  const [program = "", ...args] = argv;
-  // On a terminal, the child must stay in the foreground process group. Otherwise it gets its own group, so that
+  // On a terminal, the child must stay in the foreground process group. Otherwise it gets its own session, so that
   // signals also reach its descendants.
   const isWindows = process.platform === "win32";
-  const hasOwnGroup = !isWindows && !isatty(0);
-  using _signals = options.interrupt.guardChild(hasOwnGroup, () => send("SIGKILL"));
   const commandId = `${process.pid}-${process.hrtime.bigint()}`;
+  const scope = scopeOf(!isWindows && !isatty(0), `QUORATE_COMMAND_ID=${commandId}`);
+  const { lease, killAfterMs } = options;
+  const env = { ...options.env, QUORATE_COMMAND_ID: commandId };
+  await using supervision =
+    lease === undefined || isWindows ? undefined : startSupervisor({ scope, killAfterMs }, lease.onExpired);
+  return await runJob(argv, { ...options, env }, scope, supervision);
+}
+
+async function runJob(
+  [program = "", ...args]: readonly string[],
+  options: ChildOptions,
+  scope: JobScope,
+  supervision: Supervision | undefined,
+): Promise<number> {
+  const hasOwnGroup = scope.kind === "own-session";
+  using _signals = options.interrupt.guardChild(hasOwnGroup, () => send("SIGKILL"));
   const child = spawnProgram(program, args, {
     stdio: [options.input === undefined ? inheritedStdin(!isatty(0)) : "pipe", "inherit", "inherit"],
-    env: { ...process.env, ...options.env, QUORATE_COMMAND_ID: commandId },
+    env: { ...process.env, ...options.env },
     detached: hasOwnGroup,
   });
-  const job = hasOwnGroup ? jobInOwnGroup(child) : jobInSharedGroup(child, `QUORATE_COMMAND_ID=${commandId}`);
   const ended = exitStatusOf(child, program);
+  const started = ownChild(child);
+  if (started === undefined) return await ended;
+  if (options.lease !== undefined) supervision?.started(started, options.lease.remainingMs);
+  const job = jobOf(started, scope);
   // The child may exit without reading all of its input.
   child.stdin?.on("error", () => {}).end(options.input);
   const terminations: Promise<void>[] = [];
   let isKilled = false;
   const send = (signal: NodeJS.Signals): void => {
     isKilled ||= signal === "SIGKILL";
-    if (isWindows) terminations.push(killProcessTree(child));
+    if (process.platform === "win32") terminations.push(killProcessTree(child));
     else job.kill(signal);
   };
   let timer: NodeJS.Timeout | undefined;
-  const onLost = (): void => {
-    send("SIGTERM");
-    timer ??= setTimeout(() => send("SIGKILL"), options.killAfterMs);
+  const terminate = (): void => {
+    if (timer !== undefined) return;
+    if (supervision?.hasExpired !== true) send("SIGTERM");
+    supervision?.terminated();
+    timer = setTimeout(() => send("SIGKILL"), options.killAfterMs);
   };
   // A signal that is delivered by the next event loop iteration may have been sent before the child existed.
   let isNew = true;
@@ -85,7 +110,7 @@ export async function runChild(argv: readonly string[], options: ChildOptions): 
     if (!isSent) send(received);
   };
   const subscriptions = [
-    [options.leaseSignal, onLost],
+    [options.leaseSignal, terminate],
     [options.interrupt.signal, () => void onInterrupt()],
   ] as const;
   for (const [signal, listener] of subscriptions) {
@@ -95,15 +120,21 @@ export async function runChild(argv: readonly string[], options: ChildOptions): 
   // A second Ctrl-C exits this process immediately. The child must not keep running without the lease.
   const onExit = (): void => send("SIGKILL");
   process.once("exit", onExit);
-  // A shell exits on a signal without waiting for its children.
-  const isStopping = (): boolean => subscriptions.some(([signal]) => signal.aborted) && !isKilled && job.isRunning();
+  const isAborted = (): boolean => subscriptions.some(([signal]) => signal.aborted);
   try {
     const status = await ended;
     // Ctrl-C reaches both processes, and the child's exit may be reported first.
     await pendingSignals();
-    if (!hasOwnGroup && job.isRunning()) await pause(signalDelayMs, options.interrupt.signal, options.leaseSignal);
+    const mayHaveOrphans = options.lease !== undefined && child.signalCode !== null;
+    if ((!hasOwnGroup || mayHaveOrphans) && job.isRunning()) {
+      await pause(signalDelayMs, options.interrupt.signal, options.leaseSignal);
+    }
+    // A signal that has ended only the child must not leave its workers running after the release.
+    if (mayHaveOrphans && !isAborted()) terminate();
+    // A shell exits on a signal without waiting for its children.
+    const isStopping = (): boolean => (isAborted() ? !isKilled : mayHaveOrphans) && job.isRunning();
     for (let polls = 0; isStopping(); polls++) {
-      if (polls === 1 && !options.leaseSignal.aborted) {
+      if (polls === 1 && timer === undefined) {
         options.out?.note("waiting for the rest of the command's process group to exit; a second signal kills it");
       }
       await pause(pollIntervalMs);
@@ -152,7 +183,7 @@ export function addLeaseOptions(command: Command): Command {
   return command
     .option(
       "--kill-after <duration>",
-      "delay between SIGTERM and SIGKILL after the lease is lost",
+      "delay between SIGTERM and SIGKILL after the lease is lost, or a signal has ended only the command",
       parseDuration,
       defaultKillAfterMs,
     )
@@ -171,23 +202,33 @@ interface LeaseRunOptions extends Partial<Pick<ChildOptions, "env" | "input">> {
  */
 export async function runUnderLease(
   { out, interrupt }: Run,
-  lease: Pick<Lease, "fencingToken" | "signal">,
+  lease: Pick<Lease, "fencingToken" | "signal" | "validUntil">,
   path: string,
   argv: readonly string[],
   killAfterMs: number,
   { revocation, ...extra }: LeaseRunOptions = {},
 ): Promise<number> {
   const env = { ...extra.env, QUORATE_PATH: path, QUORATE_FENCING_TOKEN: lease.fencingToken.toString() };
-  const leaseSignal = revocation === undefined ? lease.signal : AbortSignal.any([lease.signal, revocation]);
+  // After a pause, an unread response can save a lease whose job the supervisor has already stopped.
+  const expiry = new AbortController();
+  const lost = AbortSignal.any([lease.signal, expiry.signal]);
+  const leaseSignal = revocation === undefined ? lost : AbortSignal.any([lost, revocation]);
+  const supervised = {
+    remainingMs: () => peek(() => lease.validUntil) - performance.now(),
+    onExpired: () => {
+      const message = `quorate was paused past the deadline of its lease on ${safeLine(path)}`;
+      expiry.abort(new LeaseLostError(message, { reason: "deadline-passed", path }));
+    },
+  };
   const ended = (when: string): CommandError => {
-    const [how, cause] = lease.signal.aborted ? ["lost", lease.signal.reason] : ["revoked", leaseSignal.reason];
+    const [how, cause] = lost.aborted ? ["lost", lost.reason] : ["revoked", leaseSignal.reason];
     return new CommandError(`${safeLine(path)} was ${how} ${when} the command ran`, ExitStatus.leaseLost, { cause });
   };
   if (leaseSignal.aborted) throw ended("before");
   const onEnded = (): void => out.warn(`${messageOf(leaseSignal.reason)}; stopping the command`);
   leaseSignal.addEventListener("abort", onEnded, { once: true });
   try {
-    const status = await runChild(argv, { ...extra, env, leaseSignal, killAfterMs, interrupt, out });
+    const status = await runChild(argv, { ...extra, env, leaseSignal, lease: supervised, killAfterMs, interrupt, out });
     if (leaseSignal.aborted) throw ended("while");
     return status;
   } finally {

@@ -190,7 +190,7 @@ test("queue work counts no attempt if the command cannot be started", async () =
   }
 });
 
-test("queue work dead-letters an item if SIGTERM ends its last attempt", async () => {
+test("queue work does not count an attempt that SIGTERM of the worker has ended", async () => {
   skipWithout("POSIX commands");
   await call(["queue", "put", "/stopped", "1"], server);
   const file = join(directory, "stopped");
@@ -199,7 +199,11 @@ test("queue work dead-letters an item if SIGTERM ends its last attempt", async (
   await eventually(() => existsSync(file));
   running.interrupt("SIGTERM");
   await running.result;
-  expect((await listed("/stopped")).stats).toMatchObject({ ready: 0, failed: 1 });
+  expect((await listed("/stopped")).stats).toMatchObject({ ready: 1, failed: 0 });
+  const isFirstAttempt = ["sh", "-c", 'test "$QUORATE_ATTEMPT" = 1'];
+  const next = ["queue", "work", "/stopped", "--max-attempts", "1", "--until-idle", "200ms", "--", ...isFirstAttempt];
+  expect(await call(next, server)).toMatchObject({ status: 0 });
+  expect((await listed("/stopped")).stats).toMatchObject({ ready: 0, failed: 0 });
 });
 
 /** Drops the response to the next transaction, then expires the session before the client can check the outcome. */
