@@ -1,8 +1,8 @@
 /** Incidents in which work must end or go on, and the log must name the cause. */
-import { type ConnectOptions, connect, wireDriver } from "@quorate/core";
+import { type Client, type ConnectOptions, connect, wireDriver } from "@quorate/core";
 import { LeaderLatch, type Term } from "@quorate/leader";
 import { EphemeralNode } from "@quorate/liveness";
-import { Mutex } from "@quorate/lock";
+import { Mutex, ReadWriteLock, Semaphore } from "@quorate/lock";
 import { ServiceRegistry } from "@quorate/registry";
 import { Shards } from "@quorate/shards";
 import { simulate } from "@quorate/testing/simulation";
@@ -38,6 +38,31 @@ describe("delete() with recursive", () => {
       expect(terms).toBeLessThanOrEqual(20);
       for (const path of ["/app/a", "/app/b"]) expect(await operator.children(path)).toHaveLength(2);
     }));
+
+  it.for([
+    ["mutex", 10, (client: Client) => new Mutex(client, "/app/lock")],
+    ["mutex", 200, (client: Client) => new Mutex(client, "/app/lock")],
+    ["write lock", 10, (client: Client) => new ReadWriteLock(client, "/app/lock").write],
+    ["semaphore", 10, (client: Client) => new Semaphore(client, "/app/lock", { limit: 1 })],
+  ] as const)("rejects with NOT_EMPTY after one pass over a stuck %s with %i waiters", ([, waiters, lockOf]) =>
+    simulate({ seed: 1 }, async (world) => {
+      const { connectString } = world.ensemble({ members: 1 });
+      const clients = await Promise.all(Array.from({ length: 10 }, () => connect(connectString, { logger: false })));
+      await lockOf(await connect(connectString, { logger: false })).acquire();
+      let started = 0;
+      for (let count = 0; count < waiters; count++) {
+        lockOf(clients[count % clients.length] as Client)
+          .run(() => (started++, sleep(3_000)))
+          .catch(() => {});
+      }
+      await sleep(500);
+      const operator = await connect(connectString, distant(20));
+      const error = await operator.delete("/app", { recursive: true }).catch((reason: unknown) => reason);
+      await sleep(1_000);
+      expect(started).toBeLessThanOrEqual(2);
+      expect(error).toMatchObject({ code: "NOT_EMPTY", message: expect.stringContaining("quorate unlock") });
+    }),
+  );
 
   it("rejects with NOT_EMPTY while kept nodes keep refilling the tree, and then deletes no more znodes", () =>
     simulate({ seed: 1 }, async (world) => {
