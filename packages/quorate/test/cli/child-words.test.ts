@@ -4,7 +4,7 @@ import type { EmbeddedServer } from "@quorate/testing";
 import { beforeEach, expect, test } from "vitest";
 import { skipWithout } from "../../../../test/support/process/platform.ts";
 import { zookeeperForFile } from "../../../../test/support/zookeeper.ts";
-import { Call, call, useTerminal } from "../support/call.ts";
+import { call } from "../support/call.ts";
 
 let server: EmbeddedServer;
 let directory: string;
@@ -12,67 +12,68 @@ let directory: string;
 zookeeperForFile(async (zookeeper) => {
   server = zookeeper.server;
   directory = await zookeeper.temporaryDirectory();
-  for (const name of ["job", "npm"])
-    await writeFile(join(directory, name), `#!/bin/sh\nprintf %s "$*" > "${directory}/args"\n`, { mode: 0o755 });
+  await writeFile(join(directory, "job"), `#!/bin/sh\nprintf %s "$*" > "${directory}/args"\n`, { mode: 0o755 });
 });
 beforeEach(() => skipWithout("POSIX commands"));
 
 const wordsOf = (line: string): string[] => line.split(" ").map((word) => word.replace(/^\.\//, `${directory}/`));
-const report = (effect: string): string => `in the command to run, ${effect}; put that whole command after --\n`;
+const rejection = (form: string) => ({
+  status: 2,
+  stdout: "",
+  stderr: `quorate: an option or -- follows the command to run; put Quorate's options first, and that whole command after --: quorate ${form}\n`,
+});
 
 test.each([
-  ["./job -n 10 x", "x", "-n applies to quorate"],
-  ["./job x -n10", "x", "-n applies to quorate"],
-  ["./job -qn 10 x", "x", "-q applies to quorate, and -n applies to quorate"],
-  ["./job --id=hush x", "x", "--id applies to quorate"],
-  ["./job --id -hush x", "x", "--id applies to quorate"],
-  ["./job -- --full", "--full", "-- applies to quorate"],
-  ["./npm run migrate -- --dry-run", "run migrate -- --dry-run", "-- applies to npm"],
-  ["env ./npm test unit -- --bail", "test unit -- --bail", "-- applies to npm"],
-  ["./npm exec -- migrator --dry-run", "exec -- migrator --dry-run", "-- applies to npm"],
-  ["./npm x migrator -- --dry-run", "x migrator -- --dry-run", "-- applies to npm"],
-  ["./npm run -- --silent migrate", "run --silent migrate", "-- applies to quorate"],
-  ["./npm run -- migrate -- --dry-run", "run migrate -- --dry-run", "-- applies to quorate"],
-  ["./npm run migrate -- -- --dry-run", "run migrate -- --dry-run", "-- applies to quorate"],
-  ["./npm install -- --omit=dev", "install --omit=dev", "-- applies to quorate"],
-  ["-- ./job -n 10 -- x", "-n 10 -- x", undefined],
-  ["--id x -n 2 ./job x -5", "x -5", undefined],
-  ["./job 5s --timeout 5s --try", "5s", undefined],
-])("lock --quiet /l %s passes on '%s', and warns: %s", async (line, args, effect) => {
-  const result = await call(wordsOf(`lock --quiet /l ${line}`), server);
-  expect(result).toEqual({ status: 0, stdout: "", stderr: effect === undefined ? "" : `warning: ${report(effect)}` });
+  "./job -n 10 x",
+  "./job -n many",
+  "./job x -qn10",
+  "./job --id=hush x",
+  "./job --try",
+  "./job -psecret",
+  "./job -h",
+  "./job --help",
+  "./job -- --full",
+  "npm run migrate -- --prefix api",
+  "-qn 2 --id -- ./job -q",
+  "-n2 --id=x ./job -q",
+])("lock /l %s fails with status 2 before it connects, and shows the right form", async (line) => {
+  const { zxid } = server.snapshot();
+  expect(await call(wordsOf(`lock /l ${line}`), server)).toEqual(rejection("lock [options] <path> -- <command...>"));
+  expect(server.snapshot().zxid).toBe(zxid);
+});
+
+test.each([
+  ["lead /e", "lead [options] <path>"],
+  ["register orders", "register [options] <name>"],
+  ["schedule /s --every 1d", "schedule [options] <path>"],
+  ["--quiet queue work /q", "queue work [options] <path>"],
+  ["dev --port 0", "dev [options]"],
+])("%s rejects an option after the first word of its command", async (line, form) => {
+  expect(await call(wordsOf(`${line} ./job -h`), server)).toEqual(rejection(`${form} -- <command...>`));
+});
+
+test.each([
+  ["/l -- ./job -n 10 -h -- x", "-n 10 -h -- x"],
+  ["-- /l ./job -q", "-q"],
+  ["--id x /l -qn 2 ./job x -5 -", "x -5 -"],
+  ["/l --timeout=5s ./job 5s", "5s"],
+])("lock %s passes on '%s'", async (line, args) => {
+  expect(await call(wordsOf(`lock --quiet ${line}`), server)).toEqual({ status: 0, stdout: "", stderr: "" });
   expect(await readFile(join(directory, "args"), "utf8")).toBe(args);
 });
 
-test("lock adds no -- for an argument that only mentions npm", async () => {
-  await call([...wordsOf("lock /l ./job"), "npm test failed", "--", "--urgent"], server);
-  expect(await readFile(join(directory, "args"), "utf8")).toBe("npm test failed --urgent");
-});
-
-test("a long option at the end gets a note, with --json only on a terminal", async () => {
-  expect((await call(wordsOf("lock /l ./job --try"), server)).stderr).toMatch(/^in the command to run, --try applies/);
-  expect((await call(wordsOf("lock /l ./job --json"), server)).stderr).not.toContain("command to run");
-  useTerminal();
-  expect((await call(wordsOf("lock /l ./job --json"), server)).stderr).toContain("--json applies to quorate");
-});
-
-test.each(["lead /e", "register orders", "schedule /s --every 1d", "queue work /q", "dev --port 0"])(
-  "%s warns of an option that it takes from its command",
+test.each(["--timout 5s -- ./job", "--timout 5s -- ./job -h", "--timout ./job --help"])(
+  "lock /l %s fails with status 2, and names the unknown option",
   async (line) => {
-    const running = new Call(wordsOf(`${line} ./job -q`), server);
-    await running.says(`warning: ${report("-q applies to quorate")}`);
-    if (/^(schedule|queue)/.test(line)) {
-      await expect.poll(() => server.leaks().watches).not.toEqual([]);
-      running.interrupt();
-    }
-    await running.result;
+    const { status, stderr } = await call(wordsOf(`lock /l ${line}`), server);
+    expect([status, stderr]).toEqual([2, expect.stringContaining("unknown option '--timout'")]);
   },
 );
 
-test.each(["-h", "--help"])("%s in the command to run prints the help with a warning", async (flag) => {
-  const { status, stdout, stderr } = await call(wordsOf(`lock -q /l ./job -psecret ${flag} db`), server);
-  expect([status, stdout]).toEqual([0, expect.stringContaining("Usage:")]);
-  expect(stderr).toBe(`warning: ${report(`${flag} applies to quorate, so nothing runs`)}`);
-  for (const line of ["lock /l -h", "help lock", "get /l -h"])
-    expect((await call(wordsOf(line), server)).stderr).toBe("");
-});
+test.each(["lock /l -h", "lock -h /l ./job -h", "help lock", "get /l -h", "schedule pause /s -h"])(
+  "%s prints the help",
+  async (line) => {
+    const help = { status: 0, stdout: expect.stringContaining("Usage:"), stderr: "" };
+    expect(await call(wordsOf(line), server)).toEqual(help);
+  },
+);

@@ -63,7 +63,7 @@ test.each([
     "unknown option '--timeout': put command options after the command name",
   ],
   [["--connect", "zk:2181", "ensemble", "status"], "unknown option '--connect'"],
-  [["lock", "/x", "bash", "--norc"], "unknown option '--norc': put the command to run after --\n"],
+  [["lock", "/x", "bash", "--norc"], "an option or -- follows the command to run"],
   [["lock", "/x"], "missing required argument 'command': put the command to run after --\n"],
   [["lock", "/x", "--bogus", "--", "true"], "unknown option '--bogus'\n"],
   [["--connect", "zk:2181", "bogus"], "unknown command 'bogus'"],
