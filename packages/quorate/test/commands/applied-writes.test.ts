@@ -97,7 +97,7 @@ test("unlock reports the request if the wait for the release fails", async () =>
     return sync.call(this, path, options);
   });
   const { status, stdout } = await call(["unlock", "/asked", "--yes", "--json"], server);
-  expect([status, JSON.parse(stdout).holders]).toMatchObject([0, [{ outcome: "unconfirmed" }]]);
+  expect([status, JSON.parse(stdout).holders]).toMatchObject([9, [{ outcome: "unconfirmed" }]]);
 });
 
 test("config set reports a write whose response was lost as written", async () => {

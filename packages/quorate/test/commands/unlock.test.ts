@@ -76,11 +76,11 @@ test("unlock changes nothing after Ctrl-C at the question", async () => {
   expect(await dataIn("/interrupted")).toEqual([expect.stringContaining("anna")]);
 });
 
-test("unlock reports a holder that ignores the request, whose name stays visible", async () => {
+test("unlock exits with status 7 if the holder ignores the request, and the holder's name stays visible", async () => {
   const mutex = new Mutex(client, "/deaf", { id: "anna" });
   await using lease = await mutex.acquire();
   const { status, stdout, stderr } = await unlock("/deaf", "--yes");
-  expect(status).toBe(0);
+  expect(status).toBe(7);
   expect(stdout).toContain("requested a release, but anna still holds /deaf");
   expect(stderr).toContain("--force");
   expect(await dataIn("/deaf")).toEqual(["__REVOKE__"]);

@@ -11,7 +11,7 @@ import { deleteHolder, readLocks, waitForRelease } from "./holders.ts";
 export interface UnlockOptions {
   readonly force?: true;
   readonly holder?: string;
-  readonly timeout?: number;
+  readonly timeout: number;
   readonly yes?: true;
 }
 
@@ -20,9 +20,6 @@ export interface UnlockOptions {
  * written, but the wait for the release failed.
  */
 type Outcome = "released" | "requested" | "unconfirmed" | "deleted" | "gone";
-
-/** Long enough for a holder that releases the lock as soon as it is asked. */
-const defaultWaitMs = 2000;
 
 export async function unlockHolders(run: Connected, path: string, options: UnlockOptions): Promise<number> {
   const { client, out, signal } = run;
@@ -39,7 +36,7 @@ export async function unlockHolders(run: Connected, path: string, options: Unloc
   }
   const results: { readonly holder: LockContender; readonly outcome: Outcome }[] = [];
   for (const holder of lock.holders) {
-    const acting = isForced ? evict(run, holder) : askForRelease(run, holder, options.timeout ?? defaultWaitMs);
+    const acting = isForced ? evict(run, holder) : askForRelease(run, holder, options.timeout);
     const outcome = await acting.catch((error: unknown) => {
       const done = results.map((one) => describeOutcome(path, one.holder, one.outcome));
       throw done.length === 0 ? error : withProgress(run, error, done.join("; "));
@@ -52,14 +49,15 @@ export async function unlockHolders(run: Connected, path: string, options: Unloc
   if (results.every(({ outcome }) => outcome === "gone")) return ExitStatus.conflict;
   if (results.some(({ outcome }) => outcome === "unconfirmed")) {
     signal.throwIfAborted();
-    // With --timeout, success means that the lock was released.
-    return options.timeout === undefined ? ExitStatus.ok : ExitStatus.unknown;
+    return ExitStatus.unknown;
   }
   if (!results.some(({ outcome }) => outcome === "requested")) return ExitStatus.ok;
   if (!out.isJson) {
-    out.note("the holder may be finishing its work, or may ignore requests; stop its process, or use --force");
+    out.note(
+      "the holder may be finishing its work, or may ignore requests; raise --timeout, stop its process, or use --force",
+    );
   }
-  return options.timeout === undefined ? ExitStatus.ok : ExitStatus.timeout;
+  return ExitStatus.timeout;
 }
 
 /** The lock with only the holders to act on. @throws CommandError if there is none */
