@@ -3,6 +3,7 @@ import { catchNoAuth, joinPath, nodeName, parentPath, pause } from "@quorate/cor
 import { ignoreNoNode } from "@quorate/core/recipe";
 import { locksAt } from "@quorate/inspector/parts";
 import { contenderOf, type LockContender } from "@quorate/lock";
+import { CommandError, codeOf } from "../../cli/exit-status.ts";
 import { explainIdleLock } from "../listings/idle-path.ts";
 import type { HeldLock } from "../locks/held-locks.ts";
 
@@ -36,6 +37,17 @@ export async function readLocks(client: Client, path: string, signal: AbortSigna
     locks.push(lock);
   }
   return locks;
+}
+
+/** Whether a current holder of the lock has this fencing token. False if the path is missing or unreadable. */
+export async function isHeldWith(client: Client, path: string, token: bigint, signal: AbortSignal): Promise<boolean> {
+  try {
+    const locks = await readLocks(client, path, signal);
+    return locks.some(({ holders }) => holders.some(({ fencingToken }) => fencingToken === token));
+  } catch (error) {
+    if (error instanceof CommandError || codeOf(error) === "NO_AUTH") return false;
+    throw error;
+  }
 }
 
 /** @returns false if the holder's znode no longer exists */
