@@ -52,11 +52,12 @@ test("queue list shows each dead letter's payload and reason on one escaped line
   expect((await call(["queue", "list", "/reasons", "-n", "1"], server)).stderr).toContain("2 more failed");
 });
 
-test("queue retry --all reports the requeued and the skipped items", async () => {
+test("queue retry --all requeues the other items, and exits with status 4, if it skips an item", async () => {
   const queue = queueAt("/skipped");
   for (const key of ["a", "a", "b"]) await fail(queue, "1", "broken", key);
   const [first, second, third] = (await queue.failed.list()).map(({ id }) => id);
-  const { stdout, stderr } = await call(["queue", "retry", "/skipped", "--all", "--json"], server);
+  const { status, stdout, stderr } = await call(["queue", "retry", "/skipped", "--all", "--json"], server);
+  expect(status).toBe(4);
   expect(JSON.parse(stdout)).toEqual({ path: "/skipped", count: 2, items: [first, third], skipped: [second] });
   expect(stderr).toContain("1 item skipped");
   expect(await queue.stats()).toMatchObject({ ready: 2, failed: 1 });

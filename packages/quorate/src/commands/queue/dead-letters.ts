@@ -36,7 +36,7 @@ export function retryFailed(): Command {
       ],
       summary: "Requeue dead-lettered items",
       details:
-        "Each item goes to the back of its priority level, with its attempt count reset. If any item is missing, exits with status 3 and requeues nothing. With --all, an item is skipped if the queue has another item with its key.",
+        "Each item goes to the back of its priority level, with its attempt count reset. If any item is missing, exits with status 3 and requeues nothing. With --all, an item is skipped if the queue has another item with its key; the others are requeued, and the status is 4.",
       examples: [
         ["queue retry /queues/mail --all", "retry everything after fixing the cause"],
         ['queue retry /queues/mail "$ITEM"', "retry one item"],
@@ -58,7 +58,7 @@ async function retryAll(
   failed: FailedItems<Uint8Array>,
   ids: readonly string[],
 ): Promise<void> {
-  const { client, out, signal } = run;
+  const { client, signal } = run;
   const compare = (): Promise<{ readonly items: string[]; readonly skipped: string[] } | undefined> =>
     optionalRead(run, async (options) => {
       // An item that fails again has a new id.
@@ -76,7 +76,10 @@ async function retryAll(
   await report(run, { path, count, ...lists }, "requeued");
   const skipped = lists?.skipped.length ?? ids.length - count;
   if (skipped > 0) {
-    out.warn(`${itemCount(skipped)} skipped: each stays dead-lettered while the queue has another item with its key`);
+    const reason = "each stays dead-lettered while the queue has another item with its key";
+    throw new CommandError(`${itemCount(skipped)} skipped: ${reason}`, ExitStatus.conflict, {
+      cause: { code: "NODE_EXISTS" },
+    });
   }
 }
 
