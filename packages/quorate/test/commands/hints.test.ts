@@ -91,7 +91,3 @@ test.each(["locks", "unlock"])("%s explains that an idle lock has no znode", asy
 test.each(["ls /a/", "services --base /a/"])("%s rejects the slash without advice for programs", async (line) => {
   expect(await stderrOf(line)).toMatch(/, got "\/a\/"\n$/);
 });
-
-test("the help of status says that it assumes a plain majority", async () => {
-  expect((await call(["status", "--help"], server)).stdout).toMatch(/plain\s+majority/);
-});

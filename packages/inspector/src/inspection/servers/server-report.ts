@@ -95,15 +95,15 @@ export type QuorumState = "yes" | "no" | "unknown";
 
 /**
  * Whether there is a quorum, according to the servers. A server that is serving as leader, follower or observer is part
- * of one. However, a leader that has lost its followers takes a few seconds to step down, so its count of synced
- * followers is checked first. The result is `unknown` if no server is serving and one does not allow `srvr`.
+ * of one. The result is `unknown` if no server is serving and one does not allow `srvr`. It is also `unknown` if a
+ * leader counts no majority: that leader is either about to step down, or has a quorum by weights or an oracle.
  */
 export function quorumOf(reports: readonly ServerReport[]): QuorumState {
   const isServing = ({ mode }: ServerReport): boolean =>
     ["leader", "follower", "observer", "standalone"].includes(mode);
-  const hasLostQuorum = ({ voters = 0, syncedFollowers }: ServerReport): boolean =>
+  const lacksMajority = ({ voters = 0, syncedFollowers }: ServerReport): boolean =>
     syncedFollowers !== undefined && syncedFollowers + 1 <= voters / 2;
-  if (reports.some(hasLostQuorum)) return "no";
+  if (reports.some(lacksMajority)) return "unknown";
   if (reports.some(isServing)) return "yes";
   return reports.some(({ mode }) => mode === "silent") ? "unknown" : "no";
 }

@@ -1,8 +1,8 @@
 import { X509Certificate } from "node:crypto";
 import { formatServer, netTransport, type TlsOptions } from "@quorate/core";
 import type { ServerQuery } from "@quorate/inspector/parts";
-import { quorumOf, reportOf, type ServerReport } from "@quorate/inspector/parts";
-import { findEnsembleConflict } from "../../cli/ensemble-conflict.ts";
+import { type QuorumState, quorumOf, reportOf, type ServerReport } from "@quorate/inspector/parts";
+import { findEnsembleConflict, queryEnsemble } from "../../cli/ensemble-conflict.ts";
 import { isoTime, parseHttpDate, wallClockMs } from "../../cli/time.ts";
 import { type Finding, ok, problem, warning } from "./findings.ts";
 
@@ -12,11 +12,19 @@ const manyOutstanding = 10;
 const notServingAdvice =
   "either it has no quorum, so check the other servers; or it is a healthy leader with leaderServes=no, which needs no action";
 
-/** Checks DNS, the port, TLS and the response of each server, and then the ensemble as a whole. */
-export async function checkServers(queries: readonly ServerQuery[]): Promise<Finding[]> {
-  const checked = await Promise.all(queries.map(checkServer));
-  const reports = checked.map(({ report }) => report);
-  return [...checked.flatMap(({ findings }) => findings), ...checkEnsemble(reports)];
+/**
+ * Checks DNS, the port, TLS and the response of each server, and then the ensemble as a whole.
+ *
+ * @param probe decides the quorum if the servers' reports do not
+ */
+export async function checkServers(
+  queries: readonly ServerQuery[],
+  probe?: () => Promise<QuorumState>,
+): Promise<Finding[]> {
+  const { results, distinct } = await queryEnsemble(queries, checkServer);
+  const reported = quorumOf(distinct);
+  const quorum = reported === "unknown" ? await probe?.() : reported;
+  return [...results.flatMap(({ findings }) => findings), ...checkEnsemble(distinct, quorum)];
 }
 
 async function checkServer(query: ServerQuery): Promise<{ findings: Finding[]; report: ServerReport }> {
@@ -99,15 +107,15 @@ function expiryAdvice(tls: TlsOptions | undefined): string | undefined {
 }
 
 /** Checks the quorum, the number of voting members, and whether versions differ. */
-export function checkEnsemble(reports: readonly ServerReport[]): Finding[] {
+export function checkEnsemble(reports: readonly ServerReport[], quorum: QuorumState = quorumOf(reports)): Finding[] {
   const findings: Finding[] = [];
   if (reports.every(({ mode }) => mode === "unreachable"))
     findings.push(problem("quorum", "unknown: no server responded", "check the server results above"));
-  else if (quorumOf(reports) === "no")
+  else if (quorum === "no")
     findings.push(
       problem(
         "quorum",
-        "no server is serving requests",
+        "the servers cannot commit a write",
         "start the missing servers; a majority of the voters must be running",
       ),
     );
@@ -120,10 +128,9 @@ export function checkEnsemble(reports: readonly ServerReport[]): Finding[] {
   if (voters !== undefined && leader?.mode === "leader") {
     const present = (syncedFollowers ?? 0) + 1;
     const text = `${present} of ${voters} voters`;
-    if (present < voters)
-      findings.push(
-        warning("quorum", text, `a quorum needs ${Math.floor(voters / 2) + 1}; restart the missing servers`),
-      );
+    // With weights or an oracle, a quorum need not be a majority.
+    const needed = present > voters / 2 ? `a quorum needs ${Math.floor(voters / 2) + 1}; ` : "";
+    if (present < voters) findings.push(warning("quorum", text, `${needed}restart the missing servers`));
     else if (voters % 2 === 0)
       findings.push(
         warning(
