@@ -11,8 +11,6 @@ export interface SubtreeNode {
 export interface SubtreeOptions {
   /** The number of levels to read below the root. Default: all. */
   readonly maxDepth?: number | undefined;
-  /** Stops the walk and returns the znodes found so far. Default: no limit. */
-  readonly maxNodes?: number | undefined;
   /** Called for each znode without read permission, which is then skipped. By default such a znode is an error. */
   readonly onForbidden?: ((path: string) => void) | undefined;
   /** Selects descendants that are not read, along with their subtrees. */
@@ -38,7 +36,7 @@ export async function inBatches<T, R>(items: readonly T[], work: (item: T) => Pr
  * @throws NoNodeError if the root is missing
  */
 export async function readSubtree(client: Client, root: string, options: SubtreeOptions): Promise<SubtreeNode[]> {
-  const { maxDepth = Number.POSITIVE_INFINITY, maxNodes = Number.POSITIVE_INFINITY, signal } = options;
+  const { maxDepth = Number.POSITIVE_INFINITY, signal } = options;
   const found = new Map<string, SubtreeNode>();
   const read = async (path: string, depth: number): Promise<string[]> => {
     try {
@@ -54,9 +52,9 @@ export async function readSubtree(client: Client, root: string, options: Subtree
     }
   };
   let level = [root];
-  for (let depth = 0; level.length > 0 && found.size < maxNodes; depth++) {
+  for (let depth = 0; level.length > 0; depth++) {
     const next: string[] = [];
-    for (let at = 0; at < level.length && found.size < maxNodes; at += batchSize) {
+    for (let at = 0; at < level.length; at += batchSize) {
       const batch = level.slice(at, at + batchSize);
       // Spreading the paths into one push() could exceed the argument limit.
       for (const paths of await Promise.all(batch.map((path) => read(path, depth))))

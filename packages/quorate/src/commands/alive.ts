@@ -4,6 +4,7 @@ import type { Liveness } from "@quorate/liveness";
 import type { Command } from "commander";
 import { type Connected, serverCommand, setConnectedAction } from "../cli/command.ts";
 import { ExitStatus } from "../cli/exit-status.ts";
+import { noneFound, reportIncomplete } from "../cli/incomplete.ts";
 import { parseDuration } from "../cli/option-values.ts";
 import { jsonData, previewData, safeLine } from "../cli/safe-text.ts";
 import { kindOf } from "../cli/stat.ts";
@@ -21,7 +22,7 @@ export function alive(): Command {
       arguments: [["<path>", "a group's directory, or the znode of one process"]],
       summary: "List the live members of a group",
       details:
-        "Lists the ephemeral children of the path, or the path itself if it is ephemeral. Exits with status 1 if there are none. Without --watch, members with a TTL are not listed, because they look like persistent znodes.",
+        "Lists the ephemeral children of the path, or the path itself if it is ephemeral. Exits with status 1 if there are none, or with 5 if one is unreadable. Without --watch, members with a TTL are not listed, because they look like persistent znodes.",
       examples: [
         ["alive /groups/workers", "list the members, oldest first"],
         ["alive /groups/workers --watch --grace 5s", "watch members join and leave; dead after 5 s"],
@@ -46,12 +47,13 @@ async function show({ client, out, signal }: Connected, path: string): Promise<n
   const { readSubtree } = await import("../cli/subtree.ts");
   await client.sync(path, { signal });
   const exists = (await client.exists(path, { signal })) !== undefined;
-  const onForbidden = (hidden: string): void => out.warn(`no permission to read ${safeLine(hidden)}`);
+  const unreadable: string[] = [];
+  const onForbidden = (hidden: string): void => void unreadable.push(hidden);
   const nodes = exists ? await readSubtree(client, path, { maxDepth: 1, onForbidden, signal }) : [];
   const living = nodes
     .filter(({ stat }) => kindOf(stat) === "ephemeral")
     .sort((a, b) => (a.stat.czxid < b.stat.czxid ? -1 : 1));
-  const status = living.length === 0 ? ExitStatus.no : ExitStatus.ok;
+  const incomplete = reportIncomplete(out, { unreadable });
   if (out.isJson) {
     const json = living.map(({ path: at, data, stat }) => ({
       id: nodeName(at),
@@ -61,7 +63,7 @@ async function show({ client, out, signal }: Connected, path: string): Promise<n
     }));
     out.result(json, () => {});
   } else if (living.length === 0) {
-    out.line("no live members");
+    out.line(noneFound("no live members", incomplete));
     // A stat does not distinguish a TTL znode from a persistent one.
     const hasChildren = nodes.length > 1;
     const mayBeMember = nodes.some(({ stat }) => wasWritten(stat) && !hasHadChildren(stat));
@@ -76,7 +78,7 @@ async function show({ client, out, signal }: Connected, path: string): Promise<n
     ]);
     await out.table(["ID", "FOR", "SESSION", "DATA"], rows);
   }
-  return status;
+  return incomplete ?? (living.length === 0 ? ExitStatus.no : ExitStatus.ok);
 }
 
 function wasWritten({ dataLength, version }: Stat): boolean {

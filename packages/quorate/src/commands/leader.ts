@@ -1,7 +1,9 @@
+import { joinPath } from "@quorate/core/internal";
 import type { LeaderLatch } from "@quorate/leader";
 import type { Command } from "commander";
 import { serverCommand, setConnectedAction } from "../cli/command.ts";
 import { ExitStatus } from "../cli/exit-status.ts";
+import { reportIncomplete } from "../cli/incomplete.ts";
 import type { Run } from "../cli/run.ts";
 import { jsonData, previewData, safeLine } from "../cli/safe-text.ts";
 import { isoTime, timeOfDay, wallClockMs } from "../cli/time.ts";
@@ -19,7 +21,7 @@ export function leader(): Command {
       arguments: [["<path>", "an election, or an ancestor of elections"]],
       summary: "Show the leader and the other candidates of an election",
       details:
-        "For an ancestor of elections, shows one row for each. Exits with status 1 if there is no leader. Also works with Apache Curator's LeaderLatch.",
+        "For an ancestor of elections, shows one row for each. Exits with status 1 if there is no leader, or with 5 if a znode is unreadable. Also works with Apache Curator's LeaderLatch.",
       examples: [
         ["leader /leaders/scheduler", "list the leader and its successors"],
         ["leader /leaders", "one row per election"],
@@ -58,7 +60,9 @@ async function show(run: Connected, latch: LeaderLatch): Promise<number> {
     await out.table(["STATE", "ID", "FENCING TOKEN", "PRIORITY"], rows);
     if (leading.data !== null) out.line(`proclaimed: ${previewData(leading.data)}`);
   }
-  return status;
+  // The id of an unreadable participant is its znode's name.
+  const unreadable = participants.filter((one) => one.unreadable === true).map(({ id }) => joinPath(latch.path, id));
+  return reportIncomplete(out, { unreadable }) ?? status;
 }
 
 async function watchLeader({ out, signal }: Run, latch: LeaderLatch): Promise<void> {

@@ -2,6 +2,7 @@ import type { Stat } from "@quorate/core";
 import { joinPath } from "@quorate/core/internal";
 import type { Command } from "commander";
 import { type Connected, serverCommand, setConnectedAction } from "../cli/command.ts";
+import { reportIncomplete } from "../cli/incomplete.ts";
 import type { Run } from "../cli/run.ts";
 import { safeLine } from "../cli/safe-text.ts";
 import { kindOf, statJson } from "../cli/stat.ts";
@@ -19,6 +20,7 @@ export function ls(): Command {
       name: "ls",
       arguments: [["[path]", "default /"]],
       summary: "List the children of a znode",
+      details: "With --recursive, skips znodes without read permission, and then exits with status 5.",
       examples: [
         ["ls /services", "one name per line"],
         ["ls -l /services", "with kind, version, size, child count and modification time"],
@@ -32,32 +34,19 @@ export function ls(): Command {
         .option("-R, --recursive", "list the paths of the znode and all its descendants"),
   );
   return setConnectedAction<[string?], Options>(command, async (run, [path = "/"], { long, recursive }) => {
-    const { out } = run;
     if (long !== true && recursive !== true) {
       const names = (await run.client.children(path, { signal: run.signal })).sort();
       return printNames(run, names);
     }
-    const nodes = recursive === true ? await descendantsOf(run, path) : await childrenOf(run, path);
-    if (long !== true) {
-      return printNames(
-        run,
-        nodes.map(({ name }) => name),
-      );
-    }
-    if (out.isJson)
-      return out.result(
-        nodes.map(({ name, stat }) => ({ name, ...statJson(stat) })),
-        () => {},
-      );
-    const rows = nodes.map(({ name, stat }) => [
-      kindOf(stat),
-      `v${stat.version}`,
-      String(stat.dataLength),
-      String(stat.numChildren),
-      isoTime(Number(stat.mtime)),
-      safeLine(name),
-    ]);
-    await out.table(["KIND", "VERSION", "BYTES", "CHILDREN", "MODIFIED", "NAME"], rows);
+    const unreadable: string[] = [];
+    const nodes =
+      recursive === true
+        ? await descendantsOf(run, path, (hidden) => void unreadable.push(hidden))
+        : await childrenOf(run, path);
+    const names = nodes.map(({ name }) => name);
+    if (long === true) await printLong(run, nodes);
+    else printNames(run, names);
+    return reportIncomplete(run.out, { unreadable });
   });
 }
 
@@ -72,6 +61,23 @@ function printNames({ out }: Run, names: readonly string[]): void {
   });
 }
 
+async function printLong({ out }: Run, nodes: readonly Listed[]): Promise<void> {
+  if (out.isJson)
+    return out.result(
+      nodes.map(({ name, stat }) => ({ name, ...statJson(stat) })),
+      () => {},
+    );
+  const rows = nodes.map(({ name, stat }) => [
+    kindOf(stat),
+    `v${stat.version}`,
+    String(stat.dataLength),
+    String(stat.numChildren),
+    isoTime(Number(stat.mtime)),
+    safeLine(name),
+  ]);
+  await out.table(["KIND", "VERSION", "BYTES", "CHILDREN", "MODIFIED", "NAME"], rows);
+}
+
 async function childrenOf({ client, signal }: Connected, path: string): Promise<readonly Listed[]> {
   const names = (await client.children(path, { signal })).sort();
   const stats = await inBatches(names, (name) => client.exists(joinPath(path, name), { signal }));
@@ -81,8 +87,11 @@ async function childrenOf({ client, signal }: Connected, path: string): Promise<
   });
 }
 
-async function descendantsOf({ client, out, signal }: Connected, path: string): Promise<readonly Listed[]> {
-  const onForbidden = (hidden: string): void => out.warn(`no permission to read ${safeLine(hidden)}`);
+async function descendantsOf(
+  { client, signal }: Connected,
+  path: string,
+  onForbidden: (path: string) => void,
+): Promise<readonly Listed[]> {
   const nodes = await readSubtree(client, path, { onForbidden, signal });
   return nodes.map(({ path: name, stat }) => ({ name, stat }));
 }

@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 import { serverCommand, setConnectedAction } from "../cli/command.ts";
+import { reportIncomplete } from "../cli/incomplete.ts";
 import { parseCount } from "../cli/option-values.ts";
 import { jsonData, previewData, safeLine } from "../cli/safe-text.ts";
 import { kindOf } from "../cli/stat.ts";
@@ -15,7 +16,8 @@ export function tree(): Command {
       name: "tree",
       arguments: [["[path]", "default /"]],
       summary: "Print a subtree",
-      details: "Ephemeral znodes are marked with *. Znodes without read permission are skipped with a warning.",
+      details:
+        "Ephemeral znodes are marked with *. Skips znodes without read permission, and then exits with status 5.",
       examples: [
         ["tree /", "the whole tree"],
         ["tree /services --depth 2 --data", "two levels, with a preview of the data"],
@@ -28,7 +30,8 @@ export function tree(): Command {
   );
   return setConnectedAction<[string?], Options>(command, async ({ client, out, signal }, [path = "/"], options) => {
     const { readSubtree } = await import("../cli/subtree.ts");
-    const onForbidden = (hidden: string): void => out.warn(`no permission to read ${safeLine(hidden)}`);
+    const unreadable: string[] = [];
+    const onForbidden = (hidden: string): void => void unreadable.push(hidden);
     const reading = readSubtree(client, path, { maxDepth: options.depth, onForbidden, signal });
     const nodes = await out.progress(`reading ${path}`, reading);
     if (out.isJson) {
@@ -38,7 +41,8 @@ export function tree(): Command {
         version: node.stat.version,
         ...(options.data === true ? jsonData(node.data) : {}),
       }));
-      return out.result(json, () => {});
+      out.result(json, () => {});
+      return reportIncomplete(out, { unreadable });
     }
     const branches = branchesOf(nodes.map(({ depth }) => depth));
     for (const [index, { path: at, data, stat }] of nodes.entries()) {
@@ -48,6 +52,7 @@ export function tree(): Command {
         options.data === true && data !== null && data.length > 0 ? `  ${out.colors.dim(previewData(data))}` : "";
       out.line(`${branches[index] ?? ""}${safeLine(name)}${mark}${text}`);
     }
+    return reportIncomplete(out, { unreadable });
   });
 }
 

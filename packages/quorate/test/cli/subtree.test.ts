@@ -4,12 +4,14 @@ import { inBatches, readSubtree } from "../../src/cli/subtree.ts";
 
 test("readSubtree() handles a znode with 200,000 children", async () => {
   const names = Array.from({ length: 200_000 }, (_, index) => String(index));
+  const reached = new Error("the walk has reached the children");
   const client = {
-    get: async () => ({ data: null, stat: { numChildren: names.length } }),
+    get: async (path: string) =>
+      path === "/" ? { data: null, stat: { numChildren: names.length } } : Promise.reject(reached),
     children: async () => names,
   } as unknown as Client;
   const { signal } = new AbortController();
-  expect(await readSubtree(client, "/", { maxNodes: 1, signal })).toHaveLength(1);
+  await expect(readSubtree(client, "/", { signal })).rejects.toBe(reached);
 });
 
 test("inBatches() preserves order and runs at most 64 calls concurrently", async () => {

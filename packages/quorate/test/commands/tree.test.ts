@@ -121,13 +121,13 @@ test("watch --data continues if a znode was deleted or has no read permission", 
   expect(() => ignoreUnreadable(lost)).toThrow(lost);
 });
 
-test("alive lists the readable members and warns about an unreadable one", async () => {
+test("alive lists the readable members, and exits with status 5 if one is unreadable", async () => {
   const acl = [{ perms: Permission.admin, id: { scheme: "world", id: "anyone" } }];
   await client.create("/crew");
   await client.create("/crew/hidden", null, { mode: "ephemeral", acl });
   await client.create("/crew/seen", null, { mode: "ephemeral" });
   expect(await call(["alive", "/crew"], server)).toMatchObject({
-    status: 0,
+    status: 5,
     stdout: expect.stringMatching(/^seen /m),
     stderr: "warning: no permission to read /crew/hidden\n",
   });

@@ -1,8 +1,11 @@
-import type { Client } from "@quorate/core";
+import type { CachedNode, Client } from "@quorate/core";
 import { catchNoAuth, hex, isContenderPath, nextSequence, sequenceLimits } from "@quorate/core/internal";
+import { ignoreNoNode } from "@quorate/core/recipe";
+import { scanItems } from "@quorate/inspector/parts";
+import { ExitStatus } from "../../cli/exit-status.ts";
+import { noPermission } from "../../cli/incomplete.ts";
 import { safeLine } from "../../cli/safe-text.ts";
 import { kindOf } from "../../cli/stat.ts";
-import { readSubtree, type SubtreeNode } from "../../cli/subtree.ts";
 import { type Finding, ok, problem, warning } from "./findings.ts";
 
 export interface TreeCheckOptions {
@@ -20,34 +23,34 @@ const reaperAdvice = "raise the servers' znode.container.maxPerMinute (default 1
 /** Finds orphaned contenders, and znodes that are close to server or client limits. */
 export async function checkTree(client: Client, options: TreeCheckOptions): Promise<Finding[]> {
   const { root, maxNodes, signal } = options;
-  const stat = await catchNoAuth(client.exists(root, { signal }));
-  if (stat === undefined) return [problem("tree", `${safeLine(root)} does not exist`, "correct --path")];
-  if (stat === "unreadable")
+  const scan = await catchNoAuth(ignoreNoNode(scanItems(client, root, { maxNodes, signal })));
+  if (scan === undefined) return [problem("tree", `${safeLine(root)} does not exist`, "correct --path")];
+  if (scan === "unreadable")
     return [problem("tree", `no read permission for ${safeLine(root)}`, "check the identity, or set --path")];
-  let forbidden = 0;
-  const onForbidden = (): void => void forbidden++;
-  const nodes = await readSubtree(client, root, { maxNodes, onForbidden, signal });
-  const extent = `${nodes.length} znodes checked${forbidden === 0 ? "" : `, ${forbidden} without read permission`}`;
+  const nodes = [...scan.tree.znodes()]
+    .filter(({ unreadable }) => unreadable !== true)
+    .sort((a, b) => (a.path < b.path ? -1 : 1));
   const findings = [
     ...orphans(nodes),
     ...oversized(nodes, options.largeBytes),
     ...exhaustedCounters(nodes),
     ...emptyDirectories(nodes),
   ];
-  const truncated =
-    nodes.length < maxNodes
-      ? []
-      : [warning("tree", `stopped at ${maxNodes} znodes`, "raise --max-nodes, or check a subtree with --path")];
-  return [
-    ...findings,
-    ...truncated,
-    ...(findings.length === 0 ? [ok("tree", `${extent}: no orphaned contenders, none oversized`)] : []),
-  ];
+  if (scan.unreadable.length > 0) {
+    const advice = "pass credentials, or check a subtree with --path";
+    findings.push({ ...warning("tree", noPermission(scan.unreadable), advice), status: ExitStatus.denied });
+  }
+  if (scan.truncated) {
+    const advice = "raise --max-nodes, or check a subtree with --path";
+    findings.push({ ...warning("tree", `stopped at ${maxNodes} znodes`, advice), status: ExitStatus.failed });
+  }
+  if (findings.length > 0) return findings;
+  return [ok("tree", `${nodes.length} znodes checked: no orphaned contenders, none oversized`)];
 }
 
-function orphans(nodes: readonly SubtreeNode[]): Finding[] {
+function orphans(nodes: readonly CachedNode[]): Finding[] {
   const contenders = nodes.filter(({ path }) => isContenderPath(path));
-  const isPersistent = ({ stat }: SubtreeNode): boolean => kindOf(stat) !== "ephemeral";
+  const isPersistent = ({ stat }: CachedNode): boolean => kindOf(stat) !== "ephemeral";
   const persistent = contenders.filter(isPersistent);
   const bySession = new Map<string, string[]>();
   for (const { path, stat } of contenders.filter((node) => !isPersistent(node))) {
@@ -74,7 +77,7 @@ function orphans(nodes: readonly SubtreeNode[]): Finding[] {
   ];
 }
 
-function oversized(nodes: readonly SubtreeNode[], largeBytes: number): Finding[] {
+function oversized(nodes: readonly CachedNode[], largeBytes: number): Finding[] {
   const large = nodes
     .filter(({ stat }) => stat.dataLength >= largeBytes)
     .sort((a, b) => b.stat.dataLength - a.stat.dataLength);
@@ -98,14 +101,14 @@ function oversized(nodes: readonly SubtreeNode[], largeBytes: number): Finding[]
 }
 
 /** Servers do not report which znodes are containers, so this counts all empty znodes that once had a child. */
-function emptyDirectories(nodes: readonly SubtreeNode[]): Finding[] {
+function emptyDirectories(nodes: readonly CachedNode[]): Finding[] {
   const { length } = nodes.filter(({ stat }) => stat.numChildren === 0 && stat.dataLength === 0 && stat.cversion !== 0);
   if (length < manyEmptyDirectories) return [];
   const advice = `if their number keeps growing, ${reaperAdvice}; the servers never delete persistent directories`;
   return [warning("containers", `${length} directories are empty`, advice)];
 }
 
-function exhaustedCounters(nodes: readonly SubtreeNode[]): Finding[] {
+function exhaustedCounters(nodes: readonly CachedNode[]): Finding[] {
   const { max } = sequenceLimits;
   const counters = nodes
     .map(({ path, stat }) => ({ path, next: nextSequence(stat) }))

@@ -4,6 +4,8 @@ export interface Finding {
   readonly verdict: "ok" | "note" | "warning" | "problem";
   readonly found: string;
   readonly advice?: string | undefined;
+  /** The exit status if the check was incomplete, and no check found a problem. */
+  readonly status?: number;
 }
 
 export function ok(check: string, found: string): Finding {

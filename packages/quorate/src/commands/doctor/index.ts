@@ -10,6 +10,7 @@ import {
 import { codeOf, ExitStatus } from "../../cli/exit-status.ts";
 import { parseCount, parseDuration, parsePort } from "../../cli/option-values.ts";
 import { messageOf } from "../../cli/output.ts";
+import { probeQuorum } from "../../cli/probe-quorum.ts";
 import type { CommonOptions, Run } from "../../cli/run.ts";
 import { safeLine } from "../../cli/safe-text.ts";
 import { tlsOptionsOf } from "../../cli/tls-files.ts";
@@ -29,10 +30,10 @@ export function doctor(): Command {
       name: "doctor",
       summary: "Diagnose connection, ensemble and data problems",
       details:
-        "Checks each server's DNS name, port and TLS, the quorum, credentials, the session timeout, read and write latency, clock skew, orphaned contenders and oversized znodes. Creates and deletes one ephemeral znode. Exits with status 1 if it finds a problem; warnings do not affect the status.",
+        "Checks each server's DNS name, port and TLS, the quorum, credentials, the session timeout, read and write latency, clock skew, orphaned contenders and oversized znodes. Creates and deletes one ephemeral znode. Exits with status 1 if it finds a problem. If it finds none but could not read the whole tree, it exits with 5 for missing permissions, or 8 at --max-nodes. Other warnings do not affect the status.",
       examples: [
         ["doctor --connect zk1:2181,zk2:2181,zk3:2181", "run all checks"],
-        ["doctor --path /locks --max-nodes 100000", "check one subtree of a large tree"],
+        ["doctor --path /locks", "check one subtree of a large tree"],
         ["doctor --json | jq '.findings[] | select(.verdict != \"ok\")'", "show only warnings and problems"],
       ],
     },
@@ -40,7 +41,7 @@ export function doctor(): Command {
       own
         .option("-t, --timeout <duration>", "how long to wait for each server's response", parseDuration, 3000)
         .option("--path <path>", "subtree to check", "/")
-        .option("--max-nodes <number>", "maximum number of znodes to check", parseCount, 10_000)
+        .option("--max-nodes <number>", "maximum number of znodes to check", parseCount, 100_000)
         .option("--large <bytes>", "report znodes of at least this size", parseCount, 512 * 1024)
         .option(
           "--admin-port <port>",
@@ -52,9 +53,13 @@ export function doctor(): Command {
   return setAction<[], Options>(command, async (run, _args, options) => {
     const findings = await examine(run, options);
     const hasProblem = findings.some(({ verdict }) => verdict === "problem");
-    const forJson = findings.map((each) => (each.verdict === "note" ? { ...each, verdict: "ok" } : each));
-    run.out.result({ healthy: !hasProblem, findings: forJson }, () => print(run, findings));
-    return hasProblem ? ExitStatus.no : ExitStatus.ok;
+    const incomplete = findings.find((each) => each.status !== undefined);
+    const status = hasProblem ? ExitStatus.no : (incomplete?.status ?? ExitStatus.ok);
+    const forJson = findings.map(({ check, verdict, found, advice }) => {
+      return { check, verdict: verdict === "note" ? "ok" : verdict, found, advice };
+    });
+    run.out.result({ healthy: status === ExitStatus.ok, findings: forJson }, () => print(run, findings));
+    return status;
   });
 }
 
@@ -64,7 +69,9 @@ async function examine(run: Run, options: Options): Promise<Finding[]> {
   const tls = await tlsOptionsOf(options);
   const servers = await resolveServers(options.connect);
   const queries = servers.map((server) => ({ server, tls, timeoutMs: options.timeout, signal }));
-  const findings = await out.progress("querying the servers", checkServers(queries));
+  // The session check reports the error of a probe.
+  const probe = () => probeQuorum(run, options).catch(() => "unknown" as const);
+  const findings = await out.progress("querying the servers", checkServers(queries, probe));
   findings.push(...(await examineSession(run, options)));
   // The remaining checks need a session.
   if (findings.some(({ check, verdict }) => check === "session" && verdict === "problem")) return findings;

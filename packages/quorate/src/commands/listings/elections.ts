@@ -22,11 +22,12 @@ function standbyCount({ standby, more = 0 }: ItemOf<"leader">): number {
 
 /** Lists or watches the elections below a path. Returns the exit status, or false if the path may be an election. */
 export async function listElections(run: Connected, path: string, watch: boolean): Promise<number | void | false> {
-  const items = await findBelow(run, path, listing);
-  if (items === undefined) return false;
+  const found = await findBelow(run, path, listing);
+  if (found === undefined) return false;
+  const { items, incomplete } = found;
   if (watch) return items.length > 0 && run.out.withoutProgress(() => watchBelow(run, path, listing));
   const elections = items.map((item) => listing.json(item));
   if (run.out.isJson) run.out.result({ path, leader: null, participants: [], elections }, () => {});
-  else await printTable(run, path, listing, items);
-  return items.some(({ leader }) => leader !== undefined) ? ExitStatus.ok : ExitStatus.no;
+  else await printTable(run, path, listing, found);
+  return incomplete ?? (items.some(({ leader }) => leader !== undefined) ? ExitStatus.ok : ExitStatus.no);
 }

@@ -1,6 +1,7 @@
 import type { Client } from "@quorate/core";
 import { ignoreNoNode } from "@quorate/core/recipe";
 import type { Item } from "@quorate/inspector/parts";
+import { noneFound, reportIncomplete } from "../../cli/incomplete.ts";
 import type { Run } from "../../cli/run.ts";
 import { safeLine } from "../../cli/safe-text.ts";
 import { isoTime, timeOfDay, wallClockMs } from "../../cli/time.ts";
@@ -23,6 +24,13 @@ export interface Listing<Kind extends Item["kind"]> {
   json(item: ItemOf<Kind>): object;
 }
 
+/** The recipes of one kind below a path. */
+export interface Found<Kind extends Item["kind"]> {
+  readonly items: readonly ItemOf<Kind>[];
+  /** The exit status if a part of the subtree was not read. */
+  readonly incomplete: number | undefined;
+}
+
 /**
  * Finds the recipes below a path. Returns undefined if the path is such a recipe itself, or may be an idle one: the
  * servers delete the znodes of an idle recipe from the bottom up.
@@ -31,7 +39,7 @@ export async function findBelow<Kind extends Item["kind"]>(
   { client, out, signal }: Connected,
   path: string,
   listing: Listing<Kind>,
-): Promise<readonly ItemOf<Kind>[] | undefined> {
+): Promise<Found<Kind> | undefined> {
   await client.sync(path, { signal });
   const names = await ignoreNoNode(client.children(path, { signal }));
   if (names === undefined || names.every((name) => listing.isPart(name))) return undefined;
@@ -40,12 +48,7 @@ export async function findBelow<Kind extends Item["kind"]>(
   if (scan === undefined) return undefined;
   const items = itemsOf(listing, scan.items);
   if (items.some((item) => item.path === path) && names.some((name) => listing.isPart(name))) return undefined;
-  const [hidden, ...others] = scan.unreadable;
-  if (hidden !== undefined) {
-    out.warn(`no permission to read ${safeLine(hidden)}${others.length === 0 ? "" : ` and ${others.length} more`}`);
-  }
-  if (scan.truncated) out.warn(`${safeLine(path)} has too many znodes, so the list is incomplete; use a longer path`);
-  return items;
+  return { items, incomplete: reportIncomplete(out, scan) };
 }
 
 /** Prints one row for each recipe, or that there are none. */
@@ -53,9 +56,9 @@ export async function printTable<Kind extends Item["kind"]>(
   { out }: Connected,
   path: string,
   listing: Listing<Kind>,
-  items: readonly ItemOf<Kind>[],
+  { items, incomplete }: Found<Kind>,
 ): Promise<void> {
-  if (items.length === 0) return out.line(`no ${listing.plural} at or below ${safeLine(path)}`);
+  if (items.length === 0) return out.line(noneFound(`no ${listing.plural} at or below ${safeLine(path)}`, incomplete));
   const rows = items.map((item) => [safeLine(item.path), ...listing.cells(item)]);
   await out.table(listing.head, rows);
 }

@@ -19,17 +19,19 @@ function statsOf(item: ItemOf<"queue">): Readonly<Record<(typeof states)[number]
 }
 
 /**
- * Lists the queues below a path. Returns false if the path may be a queue.
+ * Lists the queues below a path. Returns the exit status, or false if the path may be a queue.
  *
  * @throws CommandError if there are none
  */
-export async function listQueues(run: Connected, path: string): Promise<boolean> {
-  const items = await findBelow(run, path, listing);
-  if (items === undefined) return false;
-  if (items.length === 0) throw new CommandError(`no queues at or below ${path}`, ExitStatus.noNode);
+export async function listQueues(run: Connected, path: string): Promise<number | false> {
+  const found = await findBelow(run, path, listing);
+  if (found === undefined) return false;
+  const { items, incomplete } = found;
+  if (items.length === 0 && incomplete === undefined)
+    throw new CommandError(`no queues at or below ${path}`, ExitStatus.noNode);
   const totals = states.map((state) => [state, items.reduce((sum, item) => sum + statsOf(item)[state], 0)] as const);
   const queues = items.map((item) => listing.json(item));
-  if (!run.out.isJson) await printTable(run, path, listing, items);
+  if (!run.out.isJson) await printTable(run, path, listing, found);
   else run.out.result({ path, stats: Object.fromEntries(totals), items: [], failed: [], queues }, () => {});
-  return true;
+  return incomplete ?? ExitStatus.ok;
 }

@@ -30,13 +30,16 @@ function summaryOf({ path, timetable, pausedMs, nextMs, past, participants, more
 }
 
 /**
- * Lists the schedules below a path that is not a schedule.
+ * Lists the schedules below a path that is not a schedule. Returns the exit status.
  *
  * @throws CommandError if there are none
  */
-export async function listSchedules(run: Connected, path: string): Promise<void> {
-  const items = (await findBelow(run, path, listing)) ?? [];
-  if (items.length === 0) throw new CommandError(`no schedule at ${path} or below it`, ExitStatus.noNode);
+export async function listSchedules(run: Connected, path: string): Promise<number> {
+  const found = (await findBelow(run, path, listing)) ?? { items: [], incomplete: undefined };
+  const { items, incomplete } = found;
+  if (items.length === 0 && incomplete === undefined)
+    throw new CommandError(`no schedule at ${path} or below it`, ExitStatus.noNode);
   if (run.out.isJson) run.out.result({ path, schedules: items.map(summaryOf) }, () => {});
-  else await printTable(run, path, listing, items);
+  else await printTable(run, path, listing, found);
+  return incomplete ?? ExitStatus.ok;
 }

@@ -17,11 +17,12 @@ function countsOf({ count, owners, members, more = 0 }: ItemOf<"shards">): Reado
 
 /** Lists or watches the shard groups below a path. Returns the exit status, or false if the path may be a group. */
 export async function listShardGroups(run: Connected, path: string, watch: boolean): Promise<number | void | false> {
-  const items = await findBelow(run, path, listing);
-  if (items === undefined) return false;
+  const found = await findBelow(run, path, listing);
+  if (found === undefined) return false;
+  const { items, incomplete } = found;
   if (watch) return items.length > 0 && run.out.withoutProgress(() => watchBelow(run, path, listing));
   const groups = items.map((item) => listing.json(item));
   if (run.out.isJson) run.out.result({ path, count: null, owners: [], free: [], groups }, () => {});
-  else await printTable(run, path, listing, items);
-  return items.some(({ owners }) => Object.keys(owners).length > 0) ? ExitStatus.ok : ExitStatus.no;
+  else await printTable(run, path, listing, found);
+  return incomplete ?? (items.some(({ owners }) => Object.keys(owners).length > 0) ? ExitStatus.ok : ExitStatus.no);
 }

@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 import { serverCommand, setConnectedAction } from "../../cli/command.ts";
+import { noneFound, reportIncomplete } from "../../cli/incomplete.ts";
 import type { Output } from "../../cli/output.ts";
 import { safeLine } from "../../cli/safe-text.ts";
 import { explainIdleLock } from "../listings/idle-path.ts";
@@ -17,7 +18,7 @@ export function locks(): Command {
       arguments: [["[path]", "a lock, or an ancestor of locks; default /"]],
       summary: "Show the holders and waiters of locks",
       details:
-        "For a lock at the path, lists every holder and waiter. For each lock below it, shows the oldest holder and the number of waiters. FOR is the time since the contender joined the wait queue. Locks are recognized by their znode names, including those of Apache Curator and kazoo.",
+        "For a lock at the path, lists every holder and waiter. For each lock below it, shows the oldest holder and the number of waiters. FOR is the time since the contender joined the wait queue. Locks are recognized by their znode names, including those of Apache Curator and kazoo. Exits with status 5 if a directory is unreadable.",
       examples: [
         ["locks /locks/backup", "id, host, age and fencing token of each contender"],
         ["locks /locks", "one row per lock: kind, holder, number of waiters"],
@@ -34,7 +35,7 @@ export function locks(): Command {
     if (options.watch !== true) await client.children(path, { signal }).catch(explainIdleLock);
     const { heldLocks, hiddenIn } = await import("./held-locks.ts");
     await using cache = await client.cache(path, { unreadable: true, signal });
-    warn(out, hiddenIn(cache));
+    const incomplete = reportIncomplete(out, { unreadable: hiddenIn(cache) });
     const snapshots = heldLocks(cache, ({ kind }) => options.shared !== true || kind === "read-write", signal);
     if (options.watch === true) {
       const { watchLocks } = await import("./watch-locks.ts");
@@ -42,18 +43,22 @@ export function locks(): Command {
       return await out.withoutProgress(() => watchLocks(out, path, snapshots));
     }
     const { value: all = [] } = await snapshots.next();
-    await show(out, path, all);
+    await show(out, path, all, incomplete);
+    return incomplete;
   });
 }
 
-function warn(out: Output, [first, ...others]: readonly string[]): void {
-  if (first === undefined) return;
-  out.warn(`no permission to list ${safeLine(first)}${others.length === 0 ? "" : ` and ${others.length} more`}`);
-}
-
-async function show(out: Output, path: string, all: readonly HeldLock[]): Promise<void> {
+async function show(
+  out: Output,
+  path: string,
+  all: readonly HeldLock[],
+  incomplete: number | undefined,
+): Promise<void> {
   const { lockJson, formatLocks } = await import("./held-locks.ts");
-  if (!out.isJson) return out.line(await formatLocks(path, all, out.colors));
+  if (!out.isJson) {
+    const text = await formatLocks(path, all, out.colors);
+    return out.line(all.length === 0 ? noneFound(text, incomplete) : text);
+  }
   const own = all.find((lock) => lock.path === path);
   const json = own === undefined ? { path, holders: [], queue: [] } : lockJson(own);
   out.result({ ...json, locks: all.filter((lock) => lock !== own).map(lockJson) }, () => {});

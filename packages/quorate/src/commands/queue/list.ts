@@ -36,7 +36,8 @@ export function listQueue(): Command {
   return setConnectedAction<[string], Options>(command, async (run, [path], { limit }) => {
     const { client, out, signal } = run;
     const { listQueues } = await import("../listings/queues.ts");
-    if (await listQueues(run, path)) return;
+    const listed = await listQueues(run, path);
+    if (listed !== false) return listed;
     const { Queue } = await import("@quorate/sync");
     const queue = new Queue<Uint8Array>(client, path, { codec: "bytes" });
     await client.sync(path, { signal });

@@ -81,7 +81,7 @@ test("locks lists a lock whose holder has no read permission", async () => {
   await client.create("/closed/cellar", null, { acl });
   const table = await call(["locks", "/closed"], server);
   expect(table.stdout).toMatch(/^\/closed\/job +mutex +\(no read permission\) +0$/m);
-  expect(table.stderr).toBe("warning: no permission to list /closed/cellar\n");
+  expect(table.stderr).toBe("warning: no permission to read /closed/cellar\n");
   expect(await locksJson("/closed/job")).toMatchObject({ holders: [{ unreadable: true }] });
 });
 

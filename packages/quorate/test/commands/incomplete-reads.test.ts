@@ -1,0 +1,101 @@
+import { type Client, creatorAcl } from "@quorate/core";
+import { LeaderLatch } from "@quorate/leader";
+import { Mutex } from "@quorate/lock";
+import { Queue } from "@quorate/sync";
+import type { EmbeddedServer } from "@quorate/testing";
+import { expect, test, vi } from "vitest";
+import { zookeeperForFile } from "../../../../test/support/zookeeper.ts";
+import { call } from "../support/call.ts";
+
+const limit = vi.hoisted(() => ({ maxNodes: undefined as number | undefined }));
+
+// The listings have no option for their limit of 100,000 znodes.
+vi.mock(import("@quorate/inspector/parts"), async (importOriginal) => {
+  const parts = await importOriginal();
+  const scanItems: typeof parts.scanItems = (client, path, options) =>
+    parts.scanItems(client, path, { ...limit, ...options });
+  return { ...parts, scanItems };
+});
+
+let server: EmbeddedServer;
+let client: Client;
+
+zookeeperForFile(async (zookeeper) => {
+  server = zookeeper.server;
+  client = await zookeeper.open();
+  await client.addAuth({ scheme: "digest", username: "billing", password: "secret" });
+  await new Queue(client, "/mixed/queue").put(1);
+  await new Mutex(client, "/mixed/lock").acquire();
+  await new LeaderLatch(client, "/mixed/election").terms().next();
+  await client.create("/mixed/member", null, { mode: "ephemeral" });
+  await client.create("/hidden");
+  for (const path of ["/mixed/secret", "/hidden/secret"]) await client.create(path, null, { acl: creatorAcl });
+  for (const name of ["a", "b", "c"]) await client.create(`/four/${name}`, null, { parents: true });
+});
+
+test.for([
+  ["ls -R", "/mixed/queue"],
+  ["ls -lR", "/mixed/queue"],
+  ["tree", "queue"],
+  ["locks", "/mixed/lock"],
+  ["queue list", "/mixed/queue"],
+  ["leader", "/mixed/election"],
+  ["alive", "member"],
+] as const)("%s prints the readable part of a subtree, and exits with status 5", async ([command, shown]) => {
+  for (const flags of [[], ["--json"]]) {
+    expect(await call([...command.split(" "), "/mixed", ...flags], server)).toEqual({
+      status: 5,
+      stdout: expect.stringContaining(shown),
+      stderr: "warning: no permission to read /mixed/secret\n",
+    });
+  }
+});
+
+test("leader exits with status 5 if the leader's znode is unreadable", async () => {
+  await client.create("/election/_c_x-latch-", "jane", { mode: "ephemeral-sequential", parents: true });
+  const [name] = await client.children("/election");
+  await client.setAcl(`/election/${name}`, creatorAcl);
+  const stdout = expect.stringContaining("leads");
+  expect(await call(["leader", "/election"], server)).toMatchObject({ status: 5, stdout });
+});
+
+test("services exits with status 5 if an instance is unreadable", async () => {
+  await client.create("/services/orders", null, { parents: true });
+  await client.create("/services/orders/one", "{}", { acl: creatorAcl });
+  const stderr = "warning: no permission to read /services/orders/one\n";
+  expect(await call(["services"], server)).toMatchObject({ status: 5, stderr });
+  const stdout = "incomplete: no instances\n";
+  expect(await call(["services", "orders"], server)).toEqual({ status: 5, stdout, stderr });
+});
+
+const listings = ["queue list", "schedule", "leader", "shards"];
+
+test.for([...listings, "locks", "alive"])(
+  "%s marks an empty result as incomplete and exits with status 5 if a znode is unreadable",
+  async (command) => {
+    const stdout = expect.stringMatching(/^incomplete: no /);
+    expect(await call([...command.split(" "), "/hidden"], server)).toMatchObject({ status: 5, stdout });
+  },
+);
+
+test.for(listings)("%s exits with status 8 if it stops at its limit", async (command, { onTestFinished }) => {
+  limit.maxNodes = 2;
+  onTestFinished(() => void Object.assign(limit, { maxNodes: undefined }));
+  const stderr = expect.stringContaining("too many znodes");
+  expect(await call([...command.split(" "), "/four"], server)).toMatchObject({ status: 8, stderr });
+});
+
+test.for([
+  ["--path /hidden", 5],
+  ["--path /four --max-nodes 3", 8],
+  ["--path /four --max-nodes 4", 0],
+] as const)("doctor %s exits with status %i, and is healthy only if it read everything", async ([flags, expected]) => {
+  const { status, stdout } = await call(["doctor", "--json", ...flags.split(" ")], server);
+  expect([status, JSON.parse(stdout).healthy]).toEqual([expected, expected === 0]);
+});
+
+test("doctor exits with status 1 for a problem although a znode is unreadable", async () => {
+  await client.create("/blocked/_c_x-lock-0000000001", null, { parents: true });
+  await client.create("/blocked/secret", null, { acl: creatorAcl });
+  expect(await call(["doctor", "--path", "/blocked"], server)).toMatchObject({ status: 1 });
+});
