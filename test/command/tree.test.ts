@@ -177,6 +177,16 @@ test("import accepts an export from the first release, including its config hist
   ]);
 });
 
+test("import restores the counter and the version in an export of format 7, and requires an ACL for its mark", async () => {
+  const file = join(import.meta.dirname, "../released/data/format-7/tree.export");
+  expect(await called(["import", file], options)).toMatchObject({ status: 2 });
+  expect(await calledJson(["import", file, "--default-acl", "open"], options)).toMatchObject({ created: 6 });
+  await using client = await connect(options.connect);
+  expect(await client.exists("/app/brokers/seqid")).toMatchObject({ version: 3 });
+  const { path } = await client.create("/app/log/entry-", null, { mode: "persistent-sequential" });
+  expect(path).toBe("/app/log/entry-0000000040");
+});
+
 test("watch prints one line per event and removes its watch on Ctrl-C", async () => {
   await using client = await connect(options.connect);
   await using watching = new QuorateProcess(["watch", "/a", "--data", "--json"], options);

@@ -54,7 +54,7 @@ export async function springEntryAt(
 }
 
 /** Kafka's controller parses every child of `brokers/topics` and `brokers/ids`. Only Kafka has `brokers/seqid`. */
-async function isKafkaEntry(client: Client, path: string, options: CallOptions): Promise<boolean> {
+export async function isKafkaEntry(client: Client, path: string, options: CallOptions): Promise<boolean> {
   if (!/\/brokers\/(topics|ids)\/[^/]+$/.test(`${chrootOf(client)}${path}`)) return false;
   const directory = parentPath(path);
   // This chroot hides `seqid`.
@@ -75,24 +75,8 @@ export function belongsToKafka(path: string, tree: ZnodeTree): boolean {
   return tree.children(root || "/").includes("brokers") || tree.children(`${root}/config`).includes("changes");
 }
 
-/**
- * How an import damages Kafka's tree. The paths include the chroot.
- *
- * @param paths all znodes of the import
- * @param created those that it creates
- */
-export function importHazards(paths: readonly string[], created: readonly string[]): string[] {
-  // Kafka takes the next broker id from the version of `seqid`.
-  const counters = paths.filter((path) => path.endsWith("/brokers/seqid"));
-  return [
-    ...counters
-      .filter((path) => created.some((other) => other.startsWith(`${parentPath(path)}/`)))
-      .map((path) => `the version of ${path} is not restored, so Kafka can reuse a broker's id and lose messages`),
-    ...created
-      .filter((path) => /\/brokers\/(topics|ids)\/\.history$/.test(path))
-      .map((path) => `${path} keeps Kafka from starting; if Kafka uses this tree, delete that znode`),
-  ];
-}
+/** Kafka takes the next broker id from the version of this znode. */
+export const kafkaBrokerCounter: RegExp = /\/brokers\/seqid$/;
 
 /** The children of these directories are named by Kafka's users, so trailing digits are not sequence numbers. */
 export const kafkaNamesDirectory: RegExp =

@@ -49,9 +49,11 @@ export async function planImport(client: Client, tree: ExportedTree, options: Pl
   await client.sync(root, { signal, quorum: options.dryRun !== true });
   const steps = await inBatches(tree.nodes, async (node): Promise<ImportStep> => {
     const path = pathOf(node);
-    const stored = path === "/" ? undefined : await ignoreNoNode(client.get(path, { signal }));
-    if (stored === undefined) return { path, node, stat: undefined, action: path === "/" ? "unchanged" : "created" };
-    const action = hasDataOf(stored, node) ? "unchanged" : skip === true ? "skipped" : "updated";
+    const stored = await ignoreNoNode(client.get(path, { signal }));
+    if (stored === undefined) return { path, node, stat: undefined, action: "created" };
+    // Servers and tools differ in whether they create an empty root with null.
+    const isEmptyRoot = path === "/" && !stored.data?.length && !node.data;
+    const action = isEmptyRoot || hasDataOf(stored, node) ? "unchanged" : skip === true ? "skipped" : "updated";
     return { path, node, stat: stored.stat, action };
   });
   const byPath = new Map(steps.map((step) => [step.path, step]));
@@ -72,6 +74,8 @@ export async function planImport(client: Client, tree: ExportedTree, options: Pl
   await inBatches(updates, async (step) => {
     const hasValue = (dataOf(step.node)?.length ?? 0) > 0;
     if (hasValue && !kept.has(step.path)) await assertKeepsValue(client, step.path, step.stat, { signal });
+    // The root has no directory for a history.
+    if (step.path === "/") return;
     const head = historyPathOf(step.path);
     step.hasHistory = byPath.has(head) || (await client.exists(head, { signal })) !== undefined;
   });
@@ -82,7 +86,7 @@ export async function planImport(client: Client, tree: ExportedTree, options: Pl
 function ancestorsOfCreated(steps: readonly ImportStep[]): ReadonlySet<string> {
   const ancestors = new Set<string>();
   for (const { path } of steps.filter(({ action }) => action === "created")) {
-    for (let at = parentPath(path); at !== "/" && !ancestors.has(at); at = parentPath(at)) ancestors.add(at);
+    for (let at = parentPath(path); !ancestors.has(at); at = parentPath(at)) ancestors.add(at);
   }
   return ancestors;
 }
@@ -103,7 +107,7 @@ function skipStoredHistories(steps: readonly ImportStep[], byPath: ReadonlyMap<s
   }
 }
 
-function conflict(message: string): CommandError {
+export function conflict(message: string): CommandError {
   return new CommandError(`${message}; nothing was written`, ExitStatus.conflict);
 }
 

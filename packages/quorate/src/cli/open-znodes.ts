@@ -8,42 +8,18 @@ import {
   wireDriver,
 } from "@quorate/core";
 import { catchNoAuth, historyName, parentPath } from "@quorate/core/internal";
-import { ignoreNoNode } from "@quorate/core/recipe";
 import type { Output } from "./output.ts";
 import { safeLine } from "./safe-text.ts";
-import type { SubtreeNode } from "./subtree.ts";
 
-/** Bounds the extra requests of a large import or export. */
+/** Bounds the extra requests of a large import. */
 const maxAclReads = 100;
 /** A private copy, which distinguishes the default from an open ACL that the user or an export asked for. */
 const defaultAcl = [...openAcl];
 const remedy =
   "protect the open znodes with quorate acl --set, and start quorate with a --default-acl that includes the services, or with --default-acl open";
 
-const isOpen = ({ id, perms }: Acl): boolean => id.scheme === "world" && (perms | Permission.admin) === Permission.all;
-
-/**
- * Returns the path of a protected znode, if a sample of the subtree has one. Siblings share their parent's weight, so
- * that a large directory does not push a small one out of the sample.
- *
- * @param nodes parents before their children
- */
-export async function findProtected(
-  client: Client,
-  nodes: readonly SubtreeNode[],
-  signal: AbortSignal,
-): Promise<string | undefined> {
-  const shares = new Map<string, number>();
-  const weighted = nodes.map(({ path, depth, stat }) => {
-    const weight = depth === 0 ? 1 : (shares.get(parentPath(path)) ?? 0);
-    shares.set(path, weight / stat.numChildren);
-    return { path, weight };
-  });
-  const sample = weighted.sort((a, b) => b.weight - a.weight).slice(0, maxAclReads);
-  const acls = await Promise.all(sample.map(({ path }) => ignoreNoNode(client.getAcl(path, { signal }))));
-  // ClickHouse Keeper stores an open ACL as an empty one.
-  return sample[acls.findIndex((found) => Boolean(found?.acl.length) && !found?.acl.some(isOpen))]?.path;
-}
+export const isOpen = ({ id, perms }: Acl): boolean =>
+  id.scheme === "world" && (perms | Permission.admin) === Permission.all;
 
 /**
  * Returns options with which a client warns once if its default ACL leaves a znode open below a protected one. They

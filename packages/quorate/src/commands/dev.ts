@@ -92,7 +92,7 @@ async function startServer(
 /** Imports into a temporary server, because the real one must have the znodes before it accepts clients. */
 async function snapshotOf(tree: ExportedTree, { out, signal }: Run): Promise<ReturnType<EmbeddedServer["snapshot"]>> {
   const { EmbeddedServer: Server } = await loadTesting();
-  const { connect, digestAcl, wireDriver } = await import("@quorate/core");
+  const { connect, digestAcl, openAcl, wireDriver } = await import("@quorate/core");
   // Import as the superuser, because a parent's ACL could otherwise prevent creating its children.
   const [username, password] = ["super", "of this process"];
   const superDigest = digestAcl(username, password).id.id;
@@ -103,7 +103,9 @@ async function snapshotOf(tree: ExportedTree, { out, signal }: Run): Promise<Ret
     logger: false,
     signal,
   });
-  await importNodes(client, tree, { signal, warn: (text) => out.warn(text) });
+  // The server is disposable, and its clients have no credentials. Only its root exists, and can be overwritten.
+  const settings = { defaultAcl: openAcl, restartNumbers: true, overwrite: true } as const;
+  await importNodes(client, tree, { ...settings, signal, warn: (text) => out.warn(text) });
   return server.snapshot();
 }
 

@@ -108,7 +108,7 @@ test("config set reports a write whose response was lost as written", async () =
 
 test.each([
   ["exits with status 9 if the response to a create is lost", "create2", 9, "the outcome is unknown for"],
-  ["only warns if the connection is lost after all znodes are written", "multi", 0, "warning: the sequence counter"],
+  ["exits with status 6 if the connection is lost while it restores a counter", "multi", 6, "repeat the import"],
 ] as const)("import %s", async (_, op, status, text) => {
   await client.create(`/from-${op}/job-0000000005`, null, { parents: true });
   const file = join(directory, op);

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { ConnectError, connect, digestAcl, readAcl } from "@quorate/core";
 import { EmbeddedServer } from "@quorate/testing";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { type RefusingPort, refusingPort } from "../../../../test/support/network/refusing-port.ts";
 import { skipWithout } from "../../../../test/support/process/platform.ts";
 import { Call, call } from "../support/call.ts";
@@ -77,7 +77,9 @@ test("dev --import preloads an export, including znodes under a restrictive ACL"
     await using client = await connect(server.connectString, { auth });
     await client.create("/app", "open", { acl: [closed, ...readAcl] });
     await client.create("/app/limit", "10");
+    vi.stubEnv("QUORATE_AUTH", "digest:jane:secret");
     expect(await call(["export", "/app", "--acl", "-o", file], server)).toMatchObject({ status: 0 });
+    vi.stubEnv("QUORATE_AUTH", undefined);
   }
   const serving = new Call(["dev", "--port", "0", "--import", file, "--json"], closedPort);
   await serving.says(/\{.*\}/);

@@ -40,15 +40,12 @@ test("a sequential znode created after an import sorts after the imported ones",
   expect((await client.children("/new")).sort()).toEqual(["job-0000000600", "job-0000000601"]);
 });
 
-test.each([5_000_000, 2 ** 31 - 1])("import warns that a sequence counter at %i restarts", async (counter) => {
+test.each([5_000_000, 2 ** 31 - 1])("import rejects a sequence counter at %i", async (counter) => {
   await client.create("/old");
   server.setSequenceCounter("/old", counter);
   await client.create("/old/job-", "a", { mode: "persistent-sequential" });
-  expect(await copy()).toMatchObject({
-    status: 0,
-    stderr: expect.stringContaining("sequence counter of /new restarts"),
-  });
-  expect(await client.children("/new")).toHaveLength(1);
+  expect(await copy()).toMatchObject({ status: 2, stderr: expect.stringContaining("sequence counter of /new") });
+  expect(await client.exists("/new")).toBeUndefined();
 });
 
 test("import warns that an exported contender would hold its lock forever", async () => {

@@ -1,3 +1,5 @@
+import { readdir } from "node:fs/promises";
+import { join } from "node:path";
 import { ConfigWatcher } from "@quorate/config";
 import { Client, digestAcl, Permission } from "@quorate/core";
 import type { EmbeddedServer } from "@quorate/testing";
@@ -9,11 +11,13 @@ import { type Called, call } from "../support/call.ts";
 const acl = [digestAcl("admin", "secret", Permission.all), digestAcl("reader", "secret", Permission.read)];
 let server: EmbeddedServer;
 let client: Client;
+let directory: string;
 
 beforeEach(async () => {
   const zookeeper = await zookeeperForTest({ listen: true });
   server = zookeeper.server;
   client = await zookeeper.open();
+  directory = await zookeeper.temporaryDirectory();
 });
 
 beforeEach(async () => {
@@ -50,24 +54,21 @@ test("doctor prints the identity and reports a problem if the root is unreadable
   expect(status).toBe(1);
 });
 
-test("export --acl warns only if the server has hidden the password hashes", async () => {
+test("export --acl warns on stdout only if the server has hidden the password hashes", async () => {
   expect(await callAs("reader", "export", "/config", "--acl", "--quiet")).toMatchObject({
     status: 0,
     stderr: expect.stringContaining("warning: the server hid password hashes"),
   });
-  expect(await callAs("reader", "export", "/config")).toMatchObject({
-    status: 0,
-    stderr: expect.stringMatching(/^the export has no ACLs.*\n$/),
-  });
+  expect(await callAs("reader", "export", "/config")).toMatchObject({ status: 0, stderr: "" });
   expect(await callAs("admin", "export", "/config", "--acl")).toMatchObject({ status: 0, stderr: "" });
 });
 
-test.each(["--quiet", "--json"])("export %s reads no ACL for the note that it omits", async (flag) => {
-  const getAcl = vi.spyOn(Client.prototype, "getAcl");
-  expect(await callAs("reader", "export", "/config", flag)).toMatchObject({ status: 0, stderr: "" });
-  expect(getAcl).toHaveBeenCalledTimes(0);
-  await callAs("reader", "export", "/config");
-  expect(getAcl).toHaveBeenCalledTimes(1);
+test("export --acl -o writes no file if the server has hidden the password hashes", async () => {
+  expect(await callAs("reader", "export", "/config", "--acl", "-o", join(directory, "export.json"))).toMatchObject({
+    status: 5,
+    stderr: expect.stringContaining("admin permission"),
+  });
+  expect(await readdir(directory)).toEqual([]);
 });
 
 test.each(["--quiet", "--json"])("config set %s sends no request for the note that it omits", async (flag) => {

@@ -1,3 +1,5 @@
+import { readFile, writeFile } from "node:fs/promises";
+import { join } from "node:path";
 import { Client } from "@quorate/core";
 import { Mutex } from "@quorate/lock";
 import type { EmbeddedServer } from "@quorate/testing";
@@ -7,12 +9,14 @@ import { type Called, call } from "../support/call.ts";
 
 let server: EmbeddedServer;
 let client: Client;
+let file: string;
 const job = "/app/items/a";
 
 beforeEach(async () => {
   const zookeeper = await zookeeperForTest({ listen: true });
   server = zookeeper.server;
   client = await zookeeper.open();
+  file = join(await zookeeper.temporaryDirectory(), "export.json");
   await client.create(job, "1", { parents: true });
   await client.create("/app/failed");
 });
@@ -34,15 +38,36 @@ test.for([
   ["/app/items/b", "getAcl"],
   ["/app/failed/a", "get"],
   ["/app/new/a", "get"],
-] as const)("export warns of a znode that moves to %s before its %s()", async ([target, method]) => {
+] as const)("export includes a znode that moves to %s before its %s()", async ([target, method]) => {
   const move = () => Promise.all([client.delete(job), client.create(target, "1", { parents: true })]);
   expect(await exportDuring(move, method)).toMatchObject({
     status: 0,
-    stderr: expect.stringContaining(`lacks ${target},`),
+    stdout: expect.stringContaining(`"${target.slice("/app/".length)}"`),
+    stderr: "",
   });
 });
 
-test("export does not warn of locks, ephemeral znodes or deletions during the walk", async () => {
+test("export exits with status 4 and keeps the previous file if a znode moves during every walk", async () => {
+  await writeFile(file, "previous");
+  const read = client.get.bind(client);
+  let current = job;
+  let moves = 0;
+  const spy = vi.spyOn(Client.prototype, "getAcl").mockImplementation(async (path: string) => {
+    if (path === current) {
+      current = `${job}${++moves}`;
+      await client.transaction().delete(path).create(current, "1").commit();
+    }
+    return { acl: [], stat: (await read(path)).stat };
+  });
+  onTestFinished(() => spy.mockRestore());
+  expect(await call(["export", "/app", "-o", file], server)).toMatchObject({
+    status: 4,
+    stderr: expect.stringContaining("stop the writers"),
+  });
+  expect([moves, await readFile(file, "utf8")]).toEqual([4, "previous"]);
+});
+
+test("export succeeds with locks, ephemeral znodes and deletions during the walk", async () => {
   const lease = await new Mutex(client, "/app/locks/old").acquire();
   const called = await exportDuring(async () => {
     await lease.release();
@@ -51,14 +76,16 @@ test("export does not warn of locks, ephemeral znodes or deletions during the wa
     await client.create("/app/items/member", "1", { mode: "ephemeral" });
     await client.delete(job);
   });
-  expect(called).toMatchObject({ status: 0, stderr: "" });
+  // A second walk would find the new locks.
+  expect(called).toMatchObject({ status: 0, stdout: expect.not.stringContaining("locks/delayed"), stderr: "" });
 });
 
-test("export does not warn of a new znode if none was deleted during the walk", async () => {
-  expect(await exportDuring(() => client.create("/app/items/b", "1"))).toMatchObject({ status: 0, stderr: "" });
+test("export does not read the tree again for a new znode if none was deleted during the walk", async () => {
+  const stdout = expect.not.stringContaining("items/b");
+  expect(await exportDuring(() => client.create("/app/items/b", "1"))).toMatchObject({ status: 0, stdout, stderr: "" });
 });
 
-test("export warns of a znode that moves between the reads of its new and its old directory", async () => {
+test("export includes a znode that moves between the reads of its new and its old directory", async () => {
   const move = () => client.transaction().delete(job).create("/app/failed/a", "1").commit();
-  expect((await exportDuring(move, "get", "/app/items")).stderr).toContain("lacks /app/failed/a,");
+  expect((await exportDuring(move, "get", "/app/items")).stdout).toContain('"failed/a"');
 });

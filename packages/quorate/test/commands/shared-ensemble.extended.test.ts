@@ -100,18 +100,31 @@ describe("a copy", () => {
     return quorate("import", file);
   };
 
-  test.for(["--skip", "--dry-run"])("import %s warns of the broker ids, but not of a topic's digits", async (flag) => {
+  test("import restores Kafka's next broker id, and ignores a topic's digits", async () => {
     await store(`${topics}/orders-1700000000`, "/kafka/config/topics/orders-1700000000");
+    for (let broker = 0; broker < 3; broker++) await client.set("/kafka/brokers/seqid", "{}");
     expect(await quorate("export", "/kafka")).toMatchObject(silent);
-    const stderr = expect.stringMatching(/^warning: the version of \/copy\/brokers\/seqid is not restored.*Kafka.*\n$/);
-    expect(await copy("/kafka", "/copy", flag)).toMatchObject({ status: 0, stderr });
+    expect(await copy("/kafka", "/copy")).toMatchObject(silent);
+    expect(await client.exists("/copy/brokers/seqid")).toMatchObject({ version: 3 });
+    expect(await textOf("/copy/brokers/seqid")).toBe("{}");
   });
 
-  test("import warns of the broker ids if it adds topics to an existing Kafka, and of a history among them", async () => {
-    await store("/copy/brokers/seqid", `${topics}/.history`);
-    const { stderr } = await copy("/kafka", "/copy");
-    expect(stderr).toMatch(/seqid is not restored.*\n.*\/copy\/brokers\/topics\/\.history keeps Kafka/);
-    expect(await copy("/kafka", "/copy")).toMatchObject(silent);
+  test("import rejects an export without Kafka's next broker id, unless --restart-numbers is set", async () => {
+    const called = await importNodes({ path: "brokers/seqid", data: null });
+    expect(called).toMatchObject({ status: 2, stderr: expect.stringContaining("export Kafka's tree again") });
+    expect(await client.exists("/copy")).toBeUndefined();
+    expect(await quorate("import", file, "--restart-numbers")).toMatchObject({ status: 0 });
+    expect(await quorate("import", file)).toMatchObject(silent);
+  });
+
+  test("import rejects a history among Kafka's topics, but not among an application's", async () => {
+    await store(`${topics}/.history`);
+    const rejected = { status: 2, stderr: expect.stringContaining("/copy/brokers/topics/.history would keep Kafka") };
+    expect(await copy("/kafka", "/copy", "--restart-numbers")).toMatchObject(rejected);
+    expect(await client.exists("/copy")).toBeUndefined();
+    await store("/copy/brokers/seqid");
+    expect(await copy(topics, "/copy/brokers/topics")).toMatchObject(rejected);
+    expect(await copy(topics, "/app/brokers/topics")).toMatchObject(silent);
   });
 
   test("import restores the sequence counter of an application's config/topics", async () => {
@@ -126,10 +139,10 @@ describe("a copy", () => {
     expect(await quorate("export", "/app", "--acl")).toMatchObject(silent);
   });
 
-  test("export names a protected chroot", async () => {
+  test("export marks a protected chroot", async () => {
     await client.create("/secret", "{}", { acl: readAcl });
-    const { stderr } = await quorate("export", "/", "--connect", `${server.connectString}/secret`);
-    expect(stderr).toContain("a copy of / will not be protected");
+    const { stdout } = await quorate("export", "/", "--connect", `${server.connectString}/secret`);
+    expect(JSON.parse(stdout)).toMatchObject({ nodes: [{ path: "", protected: true }] });
   });
 
   test("import names a znode that only the default ACL makes too large", async () => {
@@ -140,19 +153,13 @@ describe("a copy", () => {
     );
   });
 
-  test("export names a protected znode after a large open directory, unless the export has ACLs", async () => {
+  test("export marks a protected znode after a large open directory", async () => {
     await Promise.all(Array.from({ length: 300 }, (_, index) => client.create(`${topics}/${index}`)));
     await store("/kafka/config/users/of/alice");
     await client.setAcl("/kafka/config/users/of/alice", readAcl);
-    const { stderr } = await quorate("export", "/kafka");
-    expect(stderr).toMatch(/a copy of \/kafka\/config\/users\/of\/alice will not be protected; --acl/);
-    for (const flag of ["--acl", "--quiet", "--json"])
-      expect(await quorate("export", "/kafka", flag)).toMatchObject(silent);
-  });
-
-  test("import warns of hidden password hashes", async () => {
-    const called = await importNodes({ path: "", data: null, acl: ["digest:orders:x:r", "world:anyone:r"] });
-    expect(called).toMatchObject({ status: 0, stderr: expect.stringContaining("hidden password hashes") });
+    const { stdout } = await quorate("export", "/kafka", "--json");
+    const { nodes } = JSON.parse(stdout) as { nodes: { protected?: true }[] };
+    expect(nodes.filter((node) => node.protected)).toMatchObject([{ path: "config/users/of/alice" }]);
   });
 
   test.for([

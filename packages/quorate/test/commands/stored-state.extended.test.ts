@@ -139,9 +139,7 @@ test("import names the znodes that it wrote if it stops midway", async () => {
   const file = await exportOf("/t", { fixed: "1", new: "1", old: "1", "new/child": "1" });
   expect(await quorate("import", file, "--overwrite")).toMatchObject({
     status: 5,
-    stderr: expect.stringContaining(
-      "stopped after 1 created (/t/new), 1 updated (/t/old); a repeated import does not restore",
-    ),
+    stderr: expect.stringContaining("stopped after 1 created (/t/new), 1 updated (/t/old)"),
   });
   expect(await client.children("/t/new")).toEqual([]);
 });
@@ -211,10 +209,10 @@ test.each([
   expect([status, stderr.includes("keep their ACL")]).toEqual([0, warns]);
 });
 
-test("import ignores the data of a chroot's root, and warns of its ACL", async () => {
+test("import --overwrite updates a chroot's root, and warns of its ACL", async () => {
   await client.create("/app", "old");
-  const file = await exportOf("/", { "": "new" }, ["world:anyone:r"]);
+  const file = await exportOf("/", { "": "new" }, ["world:anyone:rw"]);
   const result = await call(["import", file, "--overwrite"], { connectString: `${server.connectString}/app` });
-  expect(await textAt("/app")).toBe("old");
+  expect(await textAt("/app")).toBe("new");
   expect(result).toMatchObject({ status: 0, stderr: expect.stringContaining("keep their ACL") });
 });
