@@ -35,6 +35,7 @@ const formats = {
   6: join(import.meta.dirname, "data/format-6"),
   // A record of a configuration's history has `repeats`, and its index has `earlier`. A service has a drain record.
   // Each process of a schedule shows its spec in a znode.
+  // `tree.export`, which `quorate export` wrote, has `protected`, `counter` and `version`: see test/command/tree.test.ts.
   7: join(import.meta.dirname, "data/format-7"),
 };
 let server: EmbeddedServer;
