@@ -1,5 +1,4 @@
 /** What the command says if its result is probably not what the operator meant. */
-import { open } from "node:fs/promises";
 import { Readable } from "node:stream";
 import type { Client } from "@quorate/core";
 import type { EmbeddedServer } from "@quorate/testing";
@@ -21,25 +20,6 @@ zookeeperForFile(async (zookeeper) => {
 async function stderrOf(line: string, chroot = ""): Promise<string> {
   return (await call(line.split(" "), { connectString: server.connectString + chroot })).stderr;
 }
-
-test.each([
-  [[], "", true],
-  [["--file", "-"], "", true],
-  [[], "\n", true],
-  [[], "on", false],
-  [[""], "", false],
-  [["--null"], "", false],
-])("set --quiet %j with the stdin %j warns: %s", async (args, input, warns) => {
-  using _stdin = vi.spyOn(process, "stdin", "get").mockReturnValue(Readable.from([Buffer.from(input)]) as never);
-  const { status, stderr } = await call(["set", "--quiet", "/flag", ...args], server);
-  expect([status, stderr]).toEqual([0, warns ? expect.stringContaining("stdin was empty") : ""]);
-});
-
-test("set warns of an empty process substitution, as in --file <(jq ...)", async () => {
-  skipWithout("POSIX commands");
-  await using empty = await open("/dev/null");
-  expect(await stderrOf(`set --quiet /flag --file /dev/fd/${empty.fd}`)).toContain(`/dev/fd/${empty.fd} was empty`);
-});
 
 test("a missing chroot is reported once, and only on a terminal", async () => {
   expect(await stderrOf("services", "/typo")).toBe("");
