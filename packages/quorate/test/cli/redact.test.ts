@@ -49,6 +49,17 @@ test.each([
   }
 });
 
+test.each(["set hunter2 /db/password", "set hunter2", "create hunter2", "config set hunter2", "queue put hunter2"])(
+  "quorate %s does not print the password in the place of its path",
+  async (line) => {
+    for (const flags of [[], ["--json"]]) {
+      const { status, stdout, stderr } = await call([...flags, ...line.split(" ")], server);
+      expect([status, stderr]).toEqual([2, expect.stringContaining("path must start with /")]);
+      expect(stdout + stderr).not.toContain("hunter2");
+    }
+  },
+);
+
 test.each(["QUORATE_TLS_KEY", "QUORATE_TLS_CERT"])("ls does not print a key in %s", async (name) => {
   vi.stubEnv(name, secrets[1]);
   const result = await call(["ls", "--json"], server);
@@ -57,6 +68,8 @@ test.each(["QUORATE_TLS_KEY", "QUORATE_TLS_CERT"])("ls does not print a key in %
 
 test.each([
   ["ls --tls-key missing.pem", "missing.pem"],
+  ["get orders", "orders"],
+  ["set /orders/ 1", "/orders/"],
   ["ls --jsno", "Did you mean --json?"],
   ["set /a --version one", "'one'"],
 ])("quorate %s names the mistake", async (line, says) => {
