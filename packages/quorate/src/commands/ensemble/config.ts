@@ -8,7 +8,7 @@ import { parseCount, parsePort } from "../../cli/option-values.ts";
 import { replaceFile } from "../../cli/replace-file.ts";
 import type { Run } from "../../cli/run.ts";
 import {
-  checkDistinct,
+  checkPlan,
   isPort,
   type MachineFiles,
   type ProductionPlan,
@@ -36,7 +36,7 @@ export function config(): Command {
     name: "config",
     summary: "Generate zoo.cfg and myid for production machines",
     details:
-      "Writes one directory per machine, named after its id and host, and starts nothing. Ids follow the order of --server, so keep that order stable. Warns about common mistakes: an even number of voters, one disk for both log and snapshots, limits that are too low, and, on this machine, an unsynchronized clock or a low open file limit.",
+      "Writes one directory per machine, named after its id and host, and starts nothing. Ids follow the order of --server, so keep that order stable. Each member needs its own host, which the others can reach. Warns about common mistakes: an even number of voters, one disk for both log and snapshots, limits that are too low, and, on this machine, an unsynchronized clock or a low open file limit.",
     examples: [
       ["ensemble config --server zk1:2888:3888 zk2:2888:3888 zk3:2888:3888", "write to ./zookeeper-config"],
       ["ensemble config --server zk1 zk2 zk3 --log-dir /wal/zookeeper --out ./zk", "put the log on its own disk"],
@@ -54,6 +54,7 @@ export function config(): Command {
     .option("--force", "overwrite existing files");
   return setAction<[], Options>(command, async (run, _args, options) => {
     const plan = planOf(options);
+    checkPlan(plan);
     const voters = plan.servers.filter(({ role }) => role === "participant").length;
     const warnings = [
       ...voterWarnings(voters),
@@ -77,7 +78,6 @@ function planOf(options: Options): ProductionPlan {
     throw new UsageError(`--client-port must be from 1 to 65535, got ${options.clientPort}`);
   const voters = parseServers(server, "participant", 1);
   const servers = [...voters, ...parseServers(observer, "observer", voters.length + 1)];
-  checkDistinct(servers);
   return {
     servers,
     dataDir,

@@ -40,14 +40,28 @@ export function parseServers(texts: readonly string[], role: MemberRole, firstId
   });
 }
 
-/** @throws UsageError if two members have the same address, which must be a typo */
-export function checkDistinct(servers: readonly PeerAddress[]): void {
-  const taken = new Set<string>();
+/** Loopback and wildcard addresses, which each machine takes for itself. */
+const ownMachine = /^(?:localhost(?:\.localdomain)?|.+\.localhost|127(?:\.\d+){1,3}|0\.0\.0\.0|\[[0:]+:0*1?\])$/;
+
+/** @throws UsageError if the members could not start, or not reach each other */
+export function checkPlan({ servers, clientPort }: ProductionPlan): void {
+  // The zoo.cfg of a standalone server has no host and no quorum ports.
+  if (servers.length === 1) return;
+  const advice = "name a reachable host for each member, or use 'quorate ensemble up' for one machine";
+  const hosts = new Set<string>();
   for (const { host, quorumPort, electionPort } of servers) {
-    for (const address of [`${host}:${quorumPort}`, `${host}:${electionPort}`]) {
-      if (taken.has(address)) throw new UsageError(`${address} is listed twice`);
-      taken.add(address);
-    }
+    const name = host.toLowerCase().replace(/\.$/, "");
+    if (ownMachine.test(name)) throw new UsageError(`other members cannot reach ${host}; ${advice}`);
+    if (hosts.has(name))
+      throw new UsageError(
+        `${host} is listed twice, so two members would share a client port and a data directory; ${advice}`,
+      );
+    hosts.add(name);
+    const repeated = [clientPort, quorumPort, electionPort].find((port, index, all) => all.indexOf(port) !== index);
+    if (repeated !== undefined)
+      throw new UsageError(
+        `${host} uses port ${repeated} twice; its quorum port, election port and --client-port must differ`,
+      );
   }
 }
 
@@ -83,17 +97,8 @@ const leastInitMs = 10_000;
 /** The minimum recommended sync timeout, so that a JVM garbage collection pause does not drop a follower. */
 const leastSyncMs = 5000;
 
-export function planWarnings({ servers, tickTimeMs, initLimit, syncLimit }: ProductionPlan): string[] {
-  const hosts = servers.map(({ host }) => host);
-  const shared = [...new Set(hosts.filter((host, index) => hosts.indexOf(host) !== index))];
+export function planWarnings({ tickTimeMs, initLimit, syncLimit }: ProductionPlan): string[] {
   return [
-    ...shared.map(
-      (host) =>
-        `more than one server runs on ${host}: they fail together, and each needs its own clientPort, dataDir and dataLogDir`,
-    ),
-    ...[...new Set(hosts)]
-      .filter((host) => /^(localhost|127\.|\[::1\])/.test(host))
-      .map((host) => `${host} is not reachable from other machines`),
     ...(initLimit * tickTimeMs < leastInitMs
       ? [
           `initLimit x tickTime is ${initLimit * tickTimeMs} ms: too short for a follower to load a large tree; use at least ${leastInitMs} ms`,

@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { formatZooCfg, recommendedSettings } from "@quorate/testing";
 import { expect, test } from "vitest";
 import {
-  checkDistinct,
+  checkPlan,
   parseServers,
   planWarnings,
   productionFiles,
@@ -70,13 +70,28 @@ test("parseServers() accepts comma-separated servers", () => {
   ]);
 });
 
-test("checkDistinct() rejects a duplicate address", () => {
-  const check = (...texts: string[]) => checkDistinct(parseServers(texts, "participant", 1));
-  expect(() => check("zk1", "zk1:2889:3889", "zk2")).not.toThrow();
-  expect(() => check("zk1", "zk2", "zk2")).toThrow("zk2:2888 is listed twice");
-  expect(() => check("zk1", "zk1:2889:3888")).toThrow("zk1:3888 is listed twice");
-  expect(() => check("zk1:2888:2888")).toThrow("zk1:2888 is listed twice");
+const check = (line: string) => () => checkPlan({ ...plan, servers: parseServers(line.split(" "), "participant", 1) });
+
+test.each([
+  ["localhost zk2 zk3", "other members cannot reach localhost"],
+  ["zk1 127.0.0.2", "other members cannot reach 127.0.0.2"],
+  ["zk1 [::1]", "other members cannot reach [::1]"],
+  ["0.0.0.0 zk2", "other members cannot reach 0.0.0.0"],
+  ["zk1 zk2 zk2", "zk2 is listed twice"],
+  ["zk1 ZK1.:2889:3889 zk3", "ZK1. is listed twice"],
+  ["zk1:2181:3888 zk2", "zk1 uses port 2181 twice"],
+  ["zk1 zk2:2888:2181", "zk2 uses port 2181 twice"],
+  ["zk1:2888:2888 zk2", "zk1 uses port 2888 twice"],
+])("checkPlan() rejects the servers %s", (line, message) => {
+  expect(check(line)).toThrow(message);
 });
+
+test.each(["zk1 zk2 zk3", "localhost", "localhost-a 127.example.org [::10]"])(
+  "checkPlan() accepts the servers %s",
+  (line) => {
+    expect(check(line)).not.toThrow();
+  },
+);
 
 test.each(["", "zk1,", "zk1/path", ":2888:3888", "zk1:2888", "zk1:0:3888", "zk1:2888:70000", "a b"])(
   "parseServers() rejects %j",
@@ -85,14 +100,9 @@ test.each(["", "zk1,", "zk1/path", ":2888:3888", "zk1:2888", "zk1:0:3888", "zk1:
   },
 );
 
-test("planWarnings() reports shared hosts, loopback addresses and low limits", () => {
-  expect(planWarnings(plan)).toEqual([expect.stringContaining("[::1] is not reachable from other machines")]);
-  const servers = parseServers(["zk1", "zk1:1:2", "localhost", "localhost:1:2"], "participant", 1);
-  const bad = planWarnings({ ...plan, servers, initLimit: 2, syncLimit: 1 });
-  expect(bad).toEqual([
-    expect.stringContaining("more than one server runs on zk1"),
-    expect.stringContaining("more than one server runs on localhost"),
-    expect.stringContaining("localhost is not reachable from other machines"),
+test("planWarnings() reports low limits", () => {
+  expect(planWarnings(plan)).toEqual([]);
+  expect(planWarnings({ ...plan, initLimit: 2, syncLimit: 1 })).toEqual([
     expect.stringContaining("initLimit x tickTime is 4000 ms"),
     expect.stringContaining("syncLimit x tickTime is 2000 ms"),
   ]);
