@@ -144,6 +144,17 @@ test.skipIf(provider === "process" || !(await providersHere()).includes("process
   },
 );
 
+test.skipIf(!(await providersHere()).includes("process"))(
+  "ensemble up exits with 4 if --port or --image differs from the existing ensemble's",
+  async () => {
+    await LocalCluster.create(dir, { nodes: 1, provider: "process", firstPort: 31_170 });
+    for (const option of ["--port=31171", "--image=zookeeper:3.8"]) {
+      const result = await quorate(["ensemble", "up", "--dir", dir, option]);
+      expect(result).toMatchObject({ status: 4, stderr: expect.stringContaining("port 31170") });
+    }
+  },
+);
+
 test("Ctrl-C during ensemble up leaves no files", async () => {
   await using starting = new QuorateProcess(up());
   await starting.waitForOutput(/starting|quorum/);

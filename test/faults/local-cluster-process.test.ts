@@ -1,7 +1,7 @@
-import { mkdir, mkdtemp, readFile, rm, symlink, writeFile } from "node:fs/promises";
+import { mkdir, mkdtemp, readdir, readFile, rm, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { LocalCluster } from "@quorate/testing";
+import { EmbeddedServer, LocalCluster } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { isFree } from "../../packages/testing/src/ensemble/free-ports.ts";
 import { javaRuntime } from "../../packages/testing/src/ensemble/process/java-runtime.ts";
@@ -33,6 +33,19 @@ describe.runIf((await providersHere()).includes("process"))("a local cluster of 
     expect(await (await LocalCluster.open(join(root, "second")))?.leader()).toBe(1);
     await LocalCluster.remove(join(root, "second"));
     expect(await isFree(Number(cluster.connectString.split(":")[1]))).toBe(true);
+  });
+
+  test("create() rejects a client port that is in use, and writes nothing", async () => {
+    await using _other = await EmbeddedServer.start({ port: options.firstPort + 1 });
+    const creating = LocalCluster.create(directory, { ...options, nodes: 3 });
+    await expect(creating).rejects.toThrow(/port 31601 is in use.*firstPort.*--port/);
+    expect(await readdir(directory)).toEqual([]);
+  });
+
+  test("create() binds a secureClientPort in config to loopback", async () => {
+    await LocalCluster.create(directory, { ...options, config: { secureClientPort: "31601" } });
+    const zooCfg = await readFile(join(directory, "1", "conf", "zoo.cfg"), "utf8");
+    expect(zooCfg).toContain("secureClientPortAddress=127.0.0.1\n");
   });
 
   test("create() rejects a directory that has a member's folder, and remove() keeps the folder", async () => {

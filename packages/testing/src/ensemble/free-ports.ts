@@ -48,12 +48,17 @@ export class PortReservation implements AsyncDisposable {
   }
 }
 
-/** Finds the first `count` free ports on 127.0.0.1, starting at `first`. */
-export async function freePortsFrom(first: number, count: number): Promise<number[]> {
-  const ports: number[] = [];
-  for (let port = first; ports.length < count; port++) {
-    if (port > 65_535) throw new EnsembleError(`cannot find ${count} free ports from ${first} to 65535`);
-    if (await isFree(port)) ports.push(port);
+/**
+ * Returns `count` consecutive ports on 127.0.0.1. Skipping a port would put its server into the usual connect string.
+ *
+ * @throws EnsembleError if one of them is not free
+ */
+export async function consecutivePorts(first: number, count: number): Promise<number[]> {
+  const ports = Array.from({ length: count }, (_, index) => first + index);
+  for (const port of ports) {
+    if (port <= 65_535 && (await isFree(port))) continue;
+    const problem = port > 65_535 ? "is above 65535" : "is in use or reserved";
+    throw new EnsembleError(`client port ${port} ${problem}; pass another firstPort, or --port to quorate ensemble up`);
   }
   return ports;
 }

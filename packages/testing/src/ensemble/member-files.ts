@@ -18,8 +18,14 @@ export const loopback = "127.0.0.1";
  * The zoo.cfg settings that bind all of a member's services to one address. Its `server` line sets the address for its
  * peers.
  */
-export function listeningAt(address: string): Record<string, string> {
-  return { clientPortAddress: address, "admin.serverAddress": address, "metricsProvider.httpHost": address };
+export function listeningAt(address: string, hasSecurePort: boolean): Record<string, string> {
+  return {
+    clientPortAddress: address,
+    "admin.serverAddress": address,
+    "metricsProvider.httpHost": address,
+    // A server rejects this setting without the port.
+    ...(hasSecurePort ? { secureClientPortAddress: address } : {}),
+  };
 }
 
 /** The address at which a member reaches a peer, or listens itself. */
@@ -53,6 +59,7 @@ export function zooCfg(
   peers: readonly PeerAddress[],
 ): string {
   const isStandalone = plan.members.length === 1;
+  const hasSecurePort = plan.hasTls || "secureClientPort" in plan.config;
   const settings: Record<string, string | number> = {
     tickTime: plan.tickTimeMs,
     initLimit: plan.initLimit,
@@ -60,9 +67,8 @@ export function zooCfg(
     dataDir: layout.dataDir,
     dataLogDir: layout.dataLogDir,
     clientPort: layout.clientPort,
-    ...(layout.address === undefined ? {} : listeningAt(layout.address)),
+    ...(layout.address === undefined ? {} : listeningAt(layout.address, hasSecurePort)),
     ...(plan.hasTls ? { secureClientPort: layout.securePort } : {}),
-    ...(layout.address !== undefined && plan.hasTls ? { secureClientPortAddress: layout.address } : {}),
     ...(isStandalone ? {} : { standaloneEnabled: "false" }),
     ...(member.role === "observer" ? { peerType: "observer" } : {}),
     // All clients of a test come from one address.

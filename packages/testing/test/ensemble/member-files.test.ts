@@ -85,6 +85,15 @@ test("zooCfg() opens a TLS port only with the tls option, on the same address as
   expect(result).toContain("ssl.keyStore.location=/c/server.pem");
 });
 
+test("zooCfg() binds a secureClientPort in config to the member's address, unless config names another", () => {
+  const config = { secureClientPort: "2281" };
+  const local = { ...layout, address: "127.0.0.1" };
+  expect(lines({ config }, 1, local)).toContain("secureClientPortAddress=127.0.0.1");
+  const own = { ...config, secureClientPortAddress: "0.0.0.0" };
+  expect(lines({ config: own }, 1, local)).toContain("secureClientPortAddress=0.0.0.0");
+  expect(lines({ config }).join()).not.toContain("secureClientPortAddress");
+});
+
 test("${confDir} is replaced in config, system properties and text files, but not in binary files", () => {
   const binary = Buffer.from("${confDir}");
   const plan = planEnsemble({

@@ -24,7 +24,7 @@ interface Options extends DirectoryOptions {
   readonly observers?: number;
   readonly provider?: "docker" | "process";
   readonly image?: string;
-  readonly port: number;
+  readonly port?: number;
   readonly timeout: number;
 }
 
@@ -54,7 +54,7 @@ export function up(): Command {
       ]),
     )
     .option("--image <image>", "Docker image; falls back to ZK_IMAGE, then zookeeper:3.9")
-    .option("--port <port>", "client port of the first server; the others use the next free ports", parsePort, 2181)
+    .option("--port <port>", "first of the servers' consecutive client ports (default: 2181)", parsePort)
     .addOption(readyTimeout());
   return setAction<[], Options>(command, async (run, _args, options) => {
     const { out } = run;
@@ -95,14 +95,17 @@ function createEnsemble(Cluster: typeof LocalCluster, options: Options): Promise
 }
 
 /** @throws CommandError if the options conflict with the existing ensemble */
-function checkSame({ directory, members, provider }: LocalCluster, options: Options): void {
+function checkSame({ directory, members, provider, image }: LocalCluster, options: Options): void {
   const voters = members.filter(({ role }) => role === "participant").length;
+  const port = members[0]?.clientPort;
   const isSame =
     (options.nodes ?? voters) === voters &&
     (options.observers ?? members.length - voters) === members.length - voters &&
-    (options.provider ?? provider) === provider;
+    (options.provider ?? provider) === provider &&
+    (options.port ?? port) === port &&
+    (options.image ?? image) === image;
   if (isSame) return;
-  const there = `${voters} voters, ${members.length - voters} observers, ${provider}`;
+  const there = `${voters} voters, ${members.length - voters} observers, ${provider}, port ${port}${image === undefined ? "" : `, ${image}`}`;
   throw new CommandError(
     `a different ensemble exists in ${directory} (${there}); run 'quorate ensemble down' first`,
     ExitStatus.conflict,

@@ -21,7 +21,7 @@ export interface ClusterDescription {
   readonly provider: EnsembleProvider;
   /** The reason for falling back from Docker to processes. */
   readonly insteadOfDocker?: string;
-  /** Only for the docker provider. */
+  /** Processes only record an explicit `image`, so that the same command can start them again. */
   readonly image?: string;
   readonly members: readonly MemberDescription[];
 }

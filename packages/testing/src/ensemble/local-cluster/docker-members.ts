@@ -16,7 +16,7 @@ import {
 import { resolveImage } from "../docker/image.ts";
 import { DockerMember } from "../docker/member.ts";
 import { dnsOptions } from "../docker/networks.ts";
-import { freePortsFrom } from "../free-ports.ts";
+import { consecutivePorts } from "../free-ports.ts";
 import { formatZooCfg, loopback, type PeerAddress } from "../member-files.ts";
 import type { MemberPlan } from "../options.ts";
 import { type ClusterDescription, type MemberDescription, memberHome, recommendedSettings } from "./description.ts";
@@ -26,7 +26,7 @@ export async function planDockerMembers(
   members: readonly MemberPlan[],
   firstPort: number,
 ): Promise<MemberDescription[]> {
-  const clientPorts = await freePortsFrom(firstPort, members.length);
+  const clientPorts = await consecutivePorts(firstPort, members.length);
   return members.map((member, index) => ({ ...member, clientPort: clientPorts[index] ?? 0 }));
 }
 

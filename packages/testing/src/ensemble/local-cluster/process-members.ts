@@ -2,7 +2,7 @@ import { mkdir, realpath, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { UnsupportedError } from "@quorate/core";
 import type { Backend } from "../backend.ts";
-import { freePortsFrom, PortReservation } from "../free-ports.ts";
+import { consecutivePorts, PortReservation } from "../free-ports.ts";
 import { formatZooCfg, listeningAt, loopback, type PeerAddress } from "../member-files.ts";
 import type { MemberPlan } from "../options.ts";
 import { javaRuntime } from "../process/java-runtime.ts";
@@ -14,7 +14,7 @@ export async function planProcessMembers(
   members: readonly MemberPlan[],
   firstPort: number,
 ): Promise<MemberDescription[]> {
-  const clientPorts = await freePortsFrom(firstPort, members.length);
+  const clientPorts = await consecutivePorts(firstPort, members.length);
   await using reservation = new PortReservation();
   const peerPorts = await reservation.take(2 * members.length);
   return members.map((member, index) => ({
@@ -49,7 +49,7 @@ export async function writeProcessMembers(
       dataDir,
       dataLogDir,
       clientPort,
-      ...listeningAt(loopback),
+      ...listeningAt(loopback, "secureClientPort" in config),
       ...memberSettings(role, members.length),
       ...config,
     };
