@@ -51,7 +51,7 @@ test("the operator's and the service's samples create znodes that only those two
 test.for(["/orders", "/"])("the repair of %s protects each open znode, histories included", async (root, { skip }) => {
   skip(!isInstalled("jq"), "jq is not installed");
   await using stage = await Stage.open();
-  await run(stage, "quorate create /orders; unset QUORATE_DEFAULT_ACL; quorate config set /orders/config {}");
+  await run(stage, "quorate create /orders; quorate config set /orders/config {} --default-acl open");
   expect(await stage.client.children("/orders/.history/config")).toHaveLength(1);
   await using ops = await connectOperator(stage);
   await ops.create("/orders/an entry", null, { mode: "ephemeral", acl: openAcl });

@@ -1,62 +1,189 @@
 import {
   type Acl,
   type Client,
+  ConnectionLossError,
   type ConnectOptions,
   type Driver,
+  InvalidArgumentError,
   openAcl,
   Permission,
+  ServerError,
+  systemRandom,
   wireDriver,
 } from "@quorate/core";
-import { catchNoAuth, historyName, parentPath } from "@quorate/core/internal";
-import type { Output } from "./output.ts";
-import { safeLine } from "./safe-text.ts";
+import { errorFromServer } from "@quorate/core/driver";
+import { catchNoAuth, hasUnknownOutcome, parentPath } from "@quorate/core/internal";
+import { ignoreNoNode } from "@quorate/core/recipe";
+import { CreateMode, type MultiOperation, type Operation } from "@quorate/protocol";
 
-/** Bounds the extra requests of a large import. */
-const maxAclReads = 100;
 /** A private copy, which distinguishes the default from an open ACL that the user or an export asked for. */
 const defaultAcl = [...openAcl];
 const remedy =
-  "protect the open znodes with quorate acl --set, and start quorate with a --default-acl that includes the services, or with --default-acl open";
+  "pass a --default-acl that includes the services, or --default-acl open (QUORATE_DEFAULT_ACL sets it for every command)";
 
 export const isOpen = ({ id, perms }: Acl): boolean =>
   id.scheme === "world" && (perms | Permission.admin) === Permission.all;
 
+type DriverSession = ReturnType<Driver["open"]>;
+type Send = DriverSession["request"];
+
+const guards = new WeakMap<Client, OpenZnodeGuard>();
+
+/** Fails now if the client's guard would later reject a create of this path. @throws InvalidArgumentError */
+export async function assertNotExposed(client: Client, path: string): Promise<void> {
+  await guards.get(client)?.assertNotExposed(path);
+}
+
 /**
- * Returns options with which a client warns once if its default ACL leaves a znode open below a protected one. They
- * wrap the driver, because only the driver sees every create of the recipes, with its ACL.
+ * Rejects a create whose default ACL would leave a znode open below a protected one. It wraps the driver, because only
+ * the driver sees every create of the recipes, with its ACL. Its paths include the chroot.
  */
-export function warnOfOpenZnodes(out: Pick<Output, "warn">, chroot: string): ConnectOptions {
-  const driver = wireDriver();
-  const checked = new Set<string>();
-  let hasWarned = false;
-  const open: Driver["open"] = (options, events) => {
-    const session = driver.open(options, events);
-    const request = session.request.bind(session);
-    const checkParent = async (path: string): Promise<void> => {
-      if (hasWarned || checked.has(path) || checked.size >= maxAclReads) return;
-      checked.add(path);
-      const parent = await catchNoAuth(request({ op: "getAcl", path }));
-      if (hasWarned || (parent !== "unreadable" && parent.acl.some(isOpen))) return;
-      hasWarned = true;
-      const name = path.startsWith(chroot) ? path.slice(chroot.length) || "/" : `${path} (above the chroot)`;
-      out.warn(`${safeLine(name)} is protected, but anyone can read and change the new znodes below it; ${remedy}`);
+export class OpenZnodeGuard {
+  readonly connectOptions: ConnectOptions;
+  readonly #chroot: string;
+  #hasCredentials: boolean;
+  /** The znodes that the client has found open, or has created open. */
+  readonly #open = new Set<string>();
+  /** The checks in flight, which the creates in one directory share. */
+  readonly #checks = new Map<string, Promise<string | undefined>>();
+  /** Sends a request in the latest session, without a check. */
+  #send: Send | undefined;
+
+  /** @param hasCredentials if false, the checks start when the client adds a credential */
+  constructor(chroot: string, hasCredentials: boolean) {
+    this.#chroot = chroot;
+    this.#hasCredentials = hasCredentials;
+    const driver = wireDriver();
+    const open: Driver["open"] = (options, events) => this.#wrap(driver.open(options, events));
+    this.connectOptions = { acl: defaultAcl, driver: { ...driver, open } };
+  }
+
+  attach(client: Client): void {
+    guards.set(client, this);
+  }
+
+  /** @param path without the chroot */
+  async assertNotExposed(path: string): Promise<void> {
+    if (this.#send === undefined) return;
+    // After a lost connection, the create itself is still checked.
+    const ancestor = await this.#findProtected(this.#send, parentPath(this.#chroot + path)).catch(() => undefined);
+    if (ancestor !== undefined) throw this.#errorFor(ancestor);
+  }
+
+  #wrap(session: DriverSession): DriverSession {
+    const send: Send = session.request.bind(session);
+    const addCredential = session.addCredential.bind(session);
+    this.#send = send;
+    session.addCredential = (credential) => {
+      this.#hasCredentials = true;
+      return addCredential(credential);
     };
-    session.request = (operation) => {
-      const response = request(operation);
-      const sent = operation as Parameters<typeof request>[0];
-      const writes = sent.op === "multi" ? sent.operations : [sent];
-      for (const write of writes) {
-        if (!("acl" in write) || write.op === "setAcl") continue;
-        // A history copies the ACL of its configuration, which an earlier command may have left open.
-        const isOpenHistory = write.path.includes(`/${historyName}/`) && write.acl.some(isOpen);
-        if (write.acl !== defaultAcl && !isOpenHistory) continue;
-        // A znode that its own transaction deletes is never visible.
-        if (writes.some((other) => other.op === "delete" && other.path === write.path)) continue;
-        response.then(() => checkParent(parentPath(write.path))).catch(() => {});
-      }
-      return response;
+    /** Resolves once the last request that had to wait has been sent. */
+    let lastWaiting: Promise<unknown> | undefined;
+    const request = (operation: Operation): Promise<unknown> => {
+      const parents = this.#hasCredentials ? exposedPaths(operation).map(parentPath) : [];
+      const unchecked = [...new Set(parents)].filter((parent) => !this.#open.has(parent));
+      if (unchecked.length === 0 && lastWaiting === undefined) return this.#forward(send, operation);
+      // Recipes rely on the order of their requests, so the later ones wait for a check too.
+      const checks = Promise.all(unchecked.map((parent) => this.#findProtected(send, parent)));
+      const turn = Promise.allSettled([lastWaiting, checks]).then(async () => {
+        const ancestor = (await checks).find((path) => path !== undefined);
+        // In an object, so that the next request does not wait for the response.
+        if (ancestor === undefined) return { response: this.#forward(send, operation) };
+        return { response: failAfterDryRun(send, operation, this.#errorFor(ancestor)) };
+      });
+      const waiting: Promise<void> = Promise.allSettled([turn]).then(() => {
+        if (lastWaiting === waiting) lastWaiting = undefined;
+      });
+      lastWaiting = waiting;
+      return turn.then(
+        ({ response }) => response,
+        (error: unknown) => Promise.reject(asNotApplied(error)),
+      );
     };
+    session.request = request as Send;
     return session;
-  };
-  return { acl: defaultAcl, driver: { ...driver, open } };
+  }
+
+  #forward(send: Send, operation: Operation): Promise<unknown> {
+    const response = send(operation);
+    response.then(() => this.#recordApplied(operation)).catch(() => {});
+    return response;
+  }
+
+  #recordApplied(operation: Operation): void {
+    if (operation.op === "setAcl") this.#open.delete(operation.path);
+    for (const write of writesOf(operation)) {
+      if (write.op === "delete") this.#open.delete(write.path);
+      // An ephemeral znode has no children, and a sequential one gets another name.
+      else if (isDefaultCreate(write) && parentModes.has(write.flags)) this.#open.add(write.path);
+    }
+  }
+
+  /** Resolves with the nearest znode that exists, from `path` upwards, if it is protected. */
+  #findProtected(send: Send, path: string): Promise<string | undefined> {
+    if (this.#open.has(path)) return Promise.resolve(undefined);
+    const check = this.#checks.get(path) ?? this.#check(send, path).finally(() => this.#checks.delete(path));
+    this.#checks.set(path, check);
+    return check;
+  }
+
+  async #check(send: Send, path: string): Promise<string | undefined> {
+    const found = await ignoreNoNode(catchNoAuth(send({ op: "getAcl", path })));
+    if (found === undefined) return path === "/" ? undefined : this.#findProtected(send, parentPath(path));
+    // ClickHouse Keeper stores an open ACL as an empty one.
+    if (found === "unreadable" || (found.acl.length > 0 && !found.acl.some(isOpen))) return path;
+    this.#open.add(path);
+    return undefined;
+  }
+
+  #errorFor(ancestor: string): InvalidArgumentError {
+    const chroot = this.#chroot;
+    const name = ancestor.startsWith(chroot) ? ancestor.slice(chroot.length) || "/" : `${ancestor} (above the chroot)`;
+    return new InvalidArgumentError(
+      `${name} is protected, but anyone could read and change a new znode below it; ${remedy}`,
+    );
+  }
+}
+
+const parentModes: ReadonlySet<number> = new Set([CreateMode.persistent, CreateMode.container]);
+
+function writesOf(operation: Operation): readonly MultiOperation[] {
+  if (operation.op === "multi") return operation.operations;
+  return "flags" in operation || operation.op === "delete" ? [operation] : [];
+}
+
+function isDefaultCreate(write: MultiOperation): write is Extract<MultiOperation, { readonly flags: number }> {
+  return "flags" in write && write.acl === defaultAcl;
+}
+
+/** The znodes that a request creates with the default ACL. One that its own transaction deletes is never visible. */
+function exposedPaths(operation: Operation): string[] {
+  const writes = writesOf(operation);
+  const deletedAt = new Map(writes.flatMap(({ op, path }, index) => (op === "delete" ? [[path, index] as const] : [])));
+  return writes.flatMap((write, index) =>
+    isDefaultCreate(write) && (deletedAt.get(write.path) ?? -1) < index ? [write.path] : [],
+  );
+}
+
+/**
+ * Rejects with the server's error for the write, or with `rejection` if the write would have succeeded. A recipe creates
+ * directories that may exist, and continues after NODE_EXISTS. The transaction's last operation always fails.
+ */
+async function failAfterDryRun(send: Send, operation: Operation, rejection: Error): Promise<never> {
+  const writes = writesOf(operation);
+  try {
+    await send({ op: "multi", operations: [...writes, { op: "check", path: `/${systemRandom.uuid()}`, version: -1 }] });
+  } catch (error) {
+    if (!(error instanceof ServerError)) throw asNotApplied(error);
+    if (error.index !== writes.length)
+      throw operation.op === "multi" ? error : errorFromServer(error.serverCode, { path: error.path });
+  }
+  throw rejection;
+}
+
+/** Neither a check nor a dry run writes anything, so the client can send the request again after a lost response. */
+function asNotApplied(error: unknown): unknown {
+  if (!(error instanceof ConnectionLossError && hasUnknownOutcome(error))) return error;
+  return new ConnectionLossError(error.message, { outcome: "not-applied", cause: error });
 }

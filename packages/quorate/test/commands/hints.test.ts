@@ -1,10 +1,8 @@
 /** What the command says if its result is probably not what the operator meant. */
-import { Readable } from "node:stream";
 import type { Client } from "@quorate/core";
 import type { EmbeddedServer } from "@quorate/testing";
-import { expect, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
-import { skipWithout } from "../../../../test/support/process/platform.ts";
 import { zookeeperForFile } from "../../../../test/support/zookeeper.ts";
 import { Call, call, useTerminal } from "../support/call.ts";
 

@@ -102,13 +102,12 @@ test("register opens a new connection for each health check", async () => {
   expect(new Set(sockets).size).toBe(sockets.length);
 });
 
-test.for(["localhost:1/up", "127.0.0.1:1/up", "ann:secret@localhost"])(
-  "register names the missing http:// of %s",
+test.for(["localhost:1/up", "127.0.0.1:1/up", "ann:secret@localhost", "ftp://localhost/up"])(
+  "register exits with 125 before it starts its child, and names the missing http:// of %s",
   async (url) => {
-    const command = start(`${register} --health-url ${url}`);
-    await command.says(/registered|--health-url/);
-    expect(command.stderr).toContain("starts with http://");
-    expect(command.stderr).not.toMatch(/registered|secret/);
+    const { status, stderr } = await start(`${register} --health-url ${url} -- node -v`).result;
+    expect([status, stderr]).toEqual([125, expect.stringContaining("starts with http://")]);
+    expect(stderr).not.toMatch(/registered|secret/);
   },
 );
 

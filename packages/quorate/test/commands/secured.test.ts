@@ -5,6 +5,7 @@ import { PassThrough } from "node:stream";
 import { Client, connect, creatorAcl, openAcl, Permission } from "@quorate/core";
 import { EmbeddedServer } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import { refusingPort } from "../../../../test/support/network/refusing-port.ts";
 import { commandGroups } from "../../src/cli/command-table.ts";
 import { Output } from "../../src/cli/output.ts";
 import { Interpreter } from "../../src/commands/shell/interpreter.ts";
@@ -51,6 +52,15 @@ describe("below a protected znode", () => {
     return warn.mock.calls.flat();
   }
 
+  async function statusesInShell(lines: readonly string[]): Promise<number[]> {
+    for (const method of ["line", "failure"] as const) vi.spyOn(Output.prototype, method).mockReturnValue();
+    const shell = new Interpreter({ connect: server.connectString }, commandGroups);
+    const statuses: number[] = [];
+    for (const line of lines) statuses.push(await shell.execute(line));
+    await shell.close();
+    return statuses;
+  }
+
   test("config set --default-acl protects the value and its history", async () => {
     expect(await warningsOf("--default-acl creator config set /app/c {}")).toEqual([]);
     for (const path of ["/app/c", "/app/.history", "/app/.history/c"])
@@ -74,18 +84,63 @@ describe("below a protected znode", () => {
     expect(await aclOf("/app/a")).toEqual(await aclOf("/app"));
   });
 
-  test.for(["create /app/a", "create /app/a/b -p", "config set /app/a {}", "counter add /app/a", "queue put /app/a 1"])(
-    "%s creates an open znode and warns once",
-    async (line) => {
-      expect(await warningsOf(line)).toEqual([expect.stringMatching(/^warning: \/app is protected.*--default-acl/)]);
-      expect(await aclOf("/app/a")).toEqual(openAcl);
-    },
-  );
+  test.for<[string, number]>([
+    ["create /app/a", 2],
+    ["create /app/a --quiet", 2],
+    ["create /app/a --json", 2],
+    ["create /app/a/b -p", 2],
+    ["create /app/a- --sequential", 2],
+    ["config set /app/a {}", 2],
+    ["counter add /app/a", 2],
+    ["counter set /app/a 1", 2],
+    ["queue put /app/a 1", 2],
+    ["schedule /app/a --every 1h -- node -v", 2],
+    ["lock /app/a -- node -v", 125],
+    ["lock /app -- node -v", 125],
+    ["lead /app/a -- node -v", 125],
+    ["register a --base /app --address h -- node -v", 125],
+  ])("%s exits with %i, names --default-acl and creates nothing", async ([line, status]) => {
+    const stderr = expect.stringMatching(/\/app is protected.*--default-acl/);
+    expect(await call(line.split(" "), server)).toEqual({ status, stdout: "", stderr });
+    expect(await ops.children("/app")).toEqual(["inner"]);
+  });
 
-  test("config set warns if a new history copies an open ACL", async () => {
-    await ops.create("/app/.history", null, { acl: creatorAcl });
-    await ops.create("/app/c", "{}");
-    expect(await warningsOf("config set /app/c []")).toEqual([expect.stringContaining("quorate acl --set")]);
+  test("register does not start its child if only a later health check would create an open znode", async () => {
+    await using closed = await refusingPort();
+    const line = `register a --base /app --address h --health-url http://${closed.connectString}/ -- node -v`;
+    const stderr = expect.stringContaining("--default-acl");
+    expect(await call(line.split(" "), server)).toMatchObject({ status: 125, stderr });
+  });
+
+  test("create reports an existing znode, a missing parent and a missing permission as usual", async () => {
+    expect(await call(["create", "/app/inner"], server)).toMatchObject({ status: 4 });
+    expect(await call(["create", "/app/a/b"], server)).toMatchObject({ status: 3 });
+    vi.stubEnv("QUORATE_AUTH", "digest:ops:wrong");
+    expect(await call(["create", "/app/a"], server)).toMatchObject({ status: 5 });
+  });
+
+  test.for([
+    ["getAcl", "/a", 0],
+    ["getAcl", "/app/a", 2],
+    ["multi", "/app/a", 2],
+  ] as const)("after a lost response to the %s of its check, create %s exits with %i", async ([op, path, status]) => {
+    const lost = server.failNext({ op, when: "after" });
+    expect(await call(["create", path], server)).toMatchObject({ status });
+    await lost.settled;
+    expect((await ops.exists(path)) !== undefined).toBe(status === 0);
+  });
+
+  test("create --parents succeeds if the nearest existing ancestor is open", async () => {
+    await ops.create("/app/public");
+    expect(await warningsOf("create /app/public/a/b -p")).toEqual([]);
+    expect(await aclOf("/app/public/a/b")).toEqual(openAcl);
+  });
+
+  test("config set adds a version to a protected configuration without --default-acl", async () => {
+    await warningsOf("config set /app/c {} --default-acl creator");
+    expect(await warningsOf("config set /app/c []")).toEqual([]);
+    for (const name of await ops.children("/app/.history/c"))
+      expect(await aclOf(`/app/.history/c/${name}`)).toEqual(await aclOf("/app"));
   });
 
   test("doctor measures writes although --default-acl omits its identity", async () => {
@@ -103,29 +158,40 @@ describe("below a protected znode", () => {
     expect(JSON.parse(stdout)).toMatchObject({ nodes: [{ path: "" }] });
   });
 
-  test("the shell warns once of open znodes after addauth", async () => {
+  test("the shell rejects an open znode only after addauth", async () => {
     vi.stubEnv("QUORATE_AUTH", undefined);
-    expect(await warningsInShell(["addauth digest ops:pw", "create /app/a", "create /app/inner/a"])).toHaveLength(1);
+    await ops.create("/box", null, { acl: openAcl.map(({ id }) => ({ id, perms: Permission.create })) });
+    expect(await statusesInShell(["create /box/a", "addauth digest ops:pw", "create /box/b"])).toEqual([0, 0, 2]);
+    expect(await ops.exists("/box/b")).toBeUndefined();
   });
 
-  test("create warns if it has no permission to read the parent's ACL", async () => {
+  test("the shell follows its own changes of a parent's ACL", async () => {
+    const lines = ["create /x/a -p", "acl /x --set creator", "create /x/b", "acl /x --set open", "create /x/c"];
+    expect(await statusesInShell(lines)).toEqual([0, 0, 2, 0, 0]);
+    expect((await ops.children("/x")).toSorted()).toEqual(["a", "c"]);
+  });
+
+  test("create exits with 2 if it has no permission to read the parent's ACL", async () => {
     await ops.create("/box", null, { acl: creatorAcl.map(({ id }) => ({ id, perms: Permission.create })) });
-    expect(await warningsOf("create /box/a")).toHaveLength(1);
+    expect(await call(["create", "/box/a"], server)).toMatchObject({ status: 2 });
+    expect(await ops.exists("/box/a")).toBeUndefined();
   });
 
   test.for([
     ["/a", "/app", "/"],
     ["/inner/a", "/app", "/inner"],
     ["/", "/app/new", "/app (above the chroot)"],
-  ])("create %s in the chroot %s warns of %s", async ([path, chroot, name]) => {
-    expect(await warningsOf(`create ${path}`, chroot)).toEqual([expect.stringContaining(`: ${name} is protected`)]);
+  ] as const)("create %s in the chroot %s names %s as protected", async ([path, chroot, name]) => {
+    const called = await call(["create", path], { connectString: server.connectString + chroot });
+    expect(called).toMatchObject({ status: 2, stderr: expect.stringContaining(`: ${name} is protected`) });
   });
 
-  test.for(["--quiet", "--json", "--default-acl open", "--acl open"])("create %s does not warn", async (flag) => {
+  test.for(["--default-acl open", "--acl open"])("create %s creates an open znode", async (flag) => {
     expect(await warningsOf(`create /app/a ${flag}`)).toEqual([]);
+    expect(await aclOf("/app/a")).toEqual(openAcl);
   });
 
-  test("create does not warn if the parent withholds only the admin permission", async () => {
+  test("create succeeds if the parent withholds only the admin permission", async () => {
     await ops.create("/app/a", null, {
       acl: openAcl.map(({ id, perms }) => ({ id, perms: perms ^ Permission.admin })),
     });
