@@ -1,10 +1,11 @@
-import { type Acl, type Client, Permission } from "@quorate/core";
+import type { Acl, Client } from "@quorate/core";
 import { catchNoAuth } from "@quorate/core/internal";
 import { ignoreNoNode } from "@quorate/core/recipe";
 import { aclText, parseAclEntry } from "./acl-text.ts";
 import { UsageError } from "./exit-status.ts";
 import { dataOf, type ExportedNode, hasHiddenHash } from "./export-format.ts";
 import { conflict, type ImportStep, listPaths } from "./import-plan.ts";
+import { publicAccess } from "./public-access.ts";
 import { inBatches } from "./subtree.ts";
 
 export interface AclOptions {
@@ -59,15 +60,6 @@ function requireAcls(steps: readonly ImportStep[]): void {
       `the export has hidden password hashes, which would lock the users out of ${listPaths(hidden)}; export with the admin permission, or import with --default-acl; nothing was written`,
     );
   }
-}
-
-/** Which of the permissions read and write a client without credentials has, or can grant itself. */
-function publicAccess(acl: readonly Acl[]): number {
-  const both = Permission.read | Permission.write;
-  // ClickHouse Keeper stores an open ACL as an empty one.
-  if (acl.length === 0) return both;
-  const perms = acl.reduce((sum, entry) => (entry.id.scheme === "world" ? sum | entry.perms : sum), 0);
-  return (perms & Permission.admin) === 0 ? perms & both : both;
 }
 
 function differs(stored: readonly Acl[], exported: readonly string[]): boolean {

@@ -1,6 +1,9 @@
-import { Client, connect, openAcl, Permission, readAcl } from "@quorate/core";
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { Client, connect, digestAcl, openAcl, Permission, readAcl } from "@quorate/core";
 import type { EmbeddedServer } from "@quorate/testing";
-import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import { type Called, call } from "../support/call.ts";
 
@@ -78,4 +81,31 @@ test("acl --set protects an entry that a writer adds meanwhile", async () => {
   });
   expect(await setAcl("creator")).toMatchObject({ status: 0 });
   expect(await acls()).toEqual([ofOps, ofOps, ofOps, ofOps, ofOps]);
+});
+
+const opsId = `digest:${digestAcl("ops", "pw").id.id}`;
+
+test("acl --set keeps the earlier texts protected when it lets anyone read a configuration", async () => {
+  await setAcl("creator");
+  expect(await setAcl("open")).toMatchObject({ status: 0, stderr: expect.stringContaining(history) });
+  expect(await acls()).toEqual([openAcl, openAcl, ofOps, ofOps]);
+  vi.unstubAllEnvs();
+  expect(await call(["config", "set", path, "3"], server)).toMatchObject({ status: 0 });
+});
+
+test("config set can add and delete entries after acl --set without the create and delete permissions", async () => {
+  expect(await setAcl(`world:anyone:r,${opsId}:rwa`)).toMatchObject({ status: 0 });
+  expect(await call(["config", "set", path, "3", "--keep", "2"], server)).toMatchObject({ status: 0 });
+  expect(await entries()).toHaveLength(2);
+  expect((await ops.getAcl(history)).acl).toEqual([...readAcl, ...ofOps]);
+});
+
+test("import copies the history of a configuration that acl --set has made read-only", async () => {
+  await setAcl(`${opsId}:ra`);
+  const directory = await mkdtemp(join(tmpdir(), "quorate-acl-"));
+  onTestFinished(() => rm(directory, { recursive: true }));
+  const file = join(directory, "export.json");
+  await call(["export", "/config", "--acl", "-o", file], server);
+  expect(await call(["import", file, "/copy", "--restart-numbers"], server)).toMatchObject({ status: 0 });
+  expect(await ops.children("/copy/.history/app")).toHaveLength(2);
 });

@@ -1,12 +1,15 @@
-import { type Acl, BadVersionError, type Stat } from "@quorate/core";
+import { type Acl, BadVersionError, Permission, type Stat } from "@quorate/core";
 import { catchNoAuth, historyPathOf, joinPath } from "@quorate/core/internal";
 import { ignoreNoNode } from "@quorate/core/recipe";
 import { aclText } from "../../cli/acl-text.ts";
 import { awaitWrite, type Connected, withProgress } from "../../cli/command.ts";
+import { publicAccess } from "../../cli/public-access.ts";
+import { safeLine } from "../../cli/safe-text.ts";
 
 /**
  * Replaces a znode's ACL. A configuration's history has copies of its text, so the history and its entries get the ACL
- * first. A transaction cannot set ACLs, so the permissions are checked before the first change.
+ * first. An entry never becomes public, because it may have a secret that the current text lacks. A transaction cannot
+ * set ACLs, so the permissions are checked before the first change.
  */
 export async function setAclWithHistory(
   run: Connected,
@@ -14,9 +17,10 @@ export async function setAclWithHistory(
   acl: readonly Acl[],
   version: number | undefined,
 ): Promise<Stat> {
-  const { client, signal } = run;
+  const { client, out, signal } = run;
+  const aclOf = (at: string): readonly Acl[] => (at !== path && at === historyPathOf(path) ? aclOfHistory(acl) : acl);
   const setAcl = (at: string, options: { version?: number } = {}): Promise<Stat> =>
-    awaitWrite(client.setAcl(at, acl, { signal, ...options }), `whether the ACL of ${at} was replaced`);
+    awaitWrite(client.setAcl(at, aclOf(at), { signal, ...options }), `whether the ACL of ${at} was replaced`);
   const setOwn = (): Promise<Stat> => setAcl(path, version === undefined ? {} : { version });
   if (path === "/") return setOwn();
   const history = historyPathOf(path);
@@ -33,11 +37,23 @@ export async function setAclWithHistory(
     return names.map((name) => joinPath(history, name)).filter((entry) => !known.has(entry));
   };
   let changed = 0;
+  let kept = 0;
+  const needsAcl = async (at: string): Promise<boolean> => {
+    const stored = await client.getAcl(at, { signal });
+    // The ACL that a znode has already need not allow another change.
+    if (stored.acl.map(aclText).join() === aclOf(at).map(aclText).join()) return false;
+    if (at !== history && isPublic(acl) && !isPublic(stored.acl)) {
+      kept++;
+      return false;
+    }
+    await assertCanSet(run, at, aclOf(at), stored.stat);
+    return true;
+  };
   const setAll = async (paths: readonly string[]): Promise<void> => {
     const outdated: string[] = [];
     for (const at of paths) {
       known.add(at);
-      if (await ignoreNoNode(needsAcl(run, at, acl))) outdated.push(at);
+      if (await ignoreNoNode(needsAcl(at))) outdated.push(at);
     }
     for (const at of outdated) if (await ignoreNoNode(setAcl(at))) changed++;
   };
@@ -53,6 +69,8 @@ export async function setAclWithHistory(
     // Until now, a writer has copied the old ACL to its entries. The new ACL may forbid listing them.
     const added = await catchNoAuth(newEntries());
     if (added !== "unreadable") await setAll(added);
+    if (kept > 0)
+      out.warn(`${kept} entries of ${safeLine(history)} stay protected, because earlier versions may have secrets`);
     return written;
   } catch (error) {
     const progress =
@@ -63,12 +81,14 @@ export async function setAclWithHistory(
   }
 }
 
-/** False if the znode has this ACL, which need not allow another change. @throws NoAuthError */
-async function needsAcl(run: Connected, path: string, acl: readonly Acl[]): Promise<boolean> {
-  const stored = await run.client.getAcl(path, { signal: run.signal });
-  if (stored.acl.map(aclText).join() === acl.map(aclText).join()) return false;
-  await assertCanSet(run, path, acl, stored.stat);
-  return true;
+const isPublic = (acl: readonly Acl[]): boolean => (publicAccess(acl) & Permission.read) !== 0;
+
+/** A write creates and deletes entries, and an import creates them. A configuration's own ACL needs neither permission. */
+function aclOfHistory(acl: readonly Acl[]): Acl[] {
+  return acl.map(({ id, perms }) => {
+    const canChange = (perms & (Permission.write | Permission.admin)) !== 0;
+    return { id, perms: canChange ? perms | Permission.create | Permission.delete : perms };
+  });
 }
 
 /**
