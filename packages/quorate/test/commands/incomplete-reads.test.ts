@@ -68,6 +68,12 @@ test("services exits with status 5 if an instance is unreadable", async () => {
   expect(await call(["services", "orders"], server)).toEqual({ status: 5, stdout, stderr });
 });
 
+test("services exits with status 5 if a service's directory is unreadable", async () => {
+  const stderr = "warning: no permission to read /hidden/secret\n";
+  const stdout = expect.stringMatching(/^incomplete: no /);
+  expect(await call(["services", "--base", "/hidden"], server)).toEqual({ status: 5, stdout, stderr });
+});
+
 const listings = ["queue list", "schedule", "leader", "shards"];
 
 test.for([...listings, "locks", "alive"])(
