@@ -1,4 +1,6 @@
-import { open } from "node:fs/promises";
+import { execFileSync } from "node:child_process";
+import { open, writeFile } from "node:fs/promises";
+import { join } from "node:path";
 import { Readable } from "node:stream";
 import type { Client } from "@quorate/core";
 import type { EmbeddedServer } from "@quorate/testing";
@@ -9,10 +11,12 @@ import { type Called, call } from "../support/call.ts";
 
 let server: EmbeddedServer;
 let client: Client;
+let directory: string;
 
 zookeeperForFile(async (zookeeper) => {
   server = zookeeper.server;
   client = await zookeeper.open();
+  directory = await zookeeper.temporaryDirectory();
   await client.create("/flag");
 });
 
@@ -41,6 +45,14 @@ test("set rejects an empty process substitution, as in --file <(jq ...)", async 
   skipWithout("POSIX commands");
   await using empty = await open("/dev/null");
   expect(await set(["--file", `/dev/fd/${empty.fd}`])).toMatchObject(rejected);
+});
+
+test("set rejects a named pipe whose writer sends nothing", async () => {
+  skipWithout("POSIX commands");
+  const pipe = join(directory, "pipe");
+  execFileSync("mkfifo", [pipe]);
+  const [result] = await Promise.all([set(["--file", pipe]), writeFile(pipe, "")]);
+  expect(result).toMatchObject(rejected);
 });
 
 test.each([
