@@ -1,4 +1,5 @@
 import type { RandomSource } from "@quorate/core";
+import { isSameBytes } from "@quorate/core/internal";
 import type { EmbeddedServerError } from "../errors.ts";
 import { AccessControl } from "./acl/access-control.ts";
 import { serverTimeMs } from "./clock.ts";
@@ -120,7 +121,14 @@ export class ServerState {
     const zxid = BigInt(snapshot.zxid);
     // Clients cannot connect to a server whose last zxid is lower than one that they have seen.
     if (zxid > this.#lastZxid) this.#lastZxid = zxid;
-    this.write(() => this.tree.replace(znodes));
+    this.write((transaction) => {
+      for (const [path, node] of znodes) {
+        const stored = this.tree.nodes.get(path);
+        // Caches ignore a read with an mzxid that they know, so edited data needs a new one.
+        if (stored?.mzxid === node.mzxid && !isSameBytes(stored.data, node.data)) node.mzxid = transaction.zxid;
+      }
+      this.tree.replace(znodes);
+    });
   }
 
   stop(): void {

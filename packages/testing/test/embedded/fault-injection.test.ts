@@ -285,6 +285,17 @@ describe("snapshot and load", () => {
     await there.close();
   });
 
+  it("load() gives a new mzxid only to the znodes whose data was edited in the snapshot", async () => {
+    await client.create("/edited", "1");
+    await client.create("/same", "1");
+    const [edited, same] = [await client.get("/edited"), await client.get("/same")];
+    const { zxid, znodes } = server.snapshot();
+    server.load({ zxid, znodes: znodes.map((one) => (one.path === "/edited" ? { ...one, data: btoa("2") } : one)) });
+    expect((await client.get("/edited")).stat.mzxid).toBeGreaterThan(same.stat.mzxid);
+    expect((await client.get("/edited")).stat.czxid).toBe(edited.stat.czxid);
+    expect((await client.get("/same")).stat).toEqual(same.stat);
+  });
+
   it("load() triggers watches for the differences, and keeps only the ephemeral znodes of open sessions", async () => {
     await client.create("/stays", "0");
     await client.create("/e", "", { mode: "ephemeral" });
