@@ -9,6 +9,9 @@ export interface Leaks {
   readonly ephemerals: readonly { readonly path: string; readonly sessionId: bigint }[];
 }
 
+/** A watch or an ephemeral znode, with its session. */
+export type Leak = Leaks["watches"][number];
+
 export function leaksOf({ sessions, watches, tree }: ServerState): Leaks {
   const watched = [watches.data, watches.children].flatMap(({ byWatcher }) =>
     [...byWatcher].flatMap(([{ sessionId }, paths]) => [...paths.keys()].map((path) => ({ path, sessionId }))),
