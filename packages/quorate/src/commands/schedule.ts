@@ -73,13 +73,14 @@ async function runScheduled(run: Connected, path: string, argv: readonly string[
   const work = async (scheduled: ScheduledRun): Promise<void> => {
     const at = scheduled.at.toISOString();
     out.note(`starting the run scheduled for ${at}`);
+    let status: number | undefined;
     try {
-      const status = await runUnderLease(run, scheduled, path, argv, killAfter, { env: { QUORATE_FIRE: at } });
+      status = await runUnderLease(run, scheduled, path, argv, killAfter, { env: { QUORATE_FIRE: at } });
       if (status !== 0) throw new CommandError(`the command exited with status ${status}`, status);
     } catch (error) {
       out.warn(`run scheduled for ${at}: ${messageOf(error)}`);
-      // Stop if the program cannot be started, because later runs would fail too.
-      const isBroken = error instanceof CommandError && error.cause !== undefined && cannotRun.has(error.status);
+      // Stop if the program or its supervisor cannot be started, because later runs would fail too.
+      const isBroken = status === undefined && error instanceof CommandError && cannotRun.has(error.status);
       if (isBroken) broken.abort(error);
       // A command that was stopped with this process was interrupted, whatever its status is.
       signal.throwIfAborted();
@@ -90,7 +91,7 @@ async function runScheduled(run: Connected, path: string, argv: readonly string[
   if (!signal.aborted) broken.signal.throwIfAborted();
 }
 
-const cannotRun: ReadonlySet<number> = new Set([ExitStatus.notExecutable, ExitStatus.notFound]);
+const cannotRun: ReadonlySet<number> = new Set([ExitStatus.notRun, ExitStatus.notExecutable, ExitStatus.notFound]);
 
 async function show({ client, out, signal }: Connected, path: string): Promise<number | void> {
   const { nextRuns, readSchedule } = await import("@quorate/schedule");

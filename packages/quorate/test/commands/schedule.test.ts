@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { connect } from "@quorate/core";
 import { readSchedule, Schedule } from "@quorate/schedule";
 import type { EmbeddedServer } from "@quorate/testing";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { skipWithout } from "../../../../test/support/process/platform.ts";
 import { zookeeperForFile } from "../../../../test/support/zookeeper.ts";
@@ -114,6 +114,14 @@ test.each(["pause", "resume", "trigger"])(
 test("schedule exits with status 127 on the first run if the command is not found", async () => {
   const args = ["schedule", "/missing", "--every", "200ms", "--", join(directory, "no-such-program")];
   expect(await call(args, server)).toMatchObject({ status: 127, stderr: expect.stringContaining("command not found") });
+});
+
+test.skipIf(process.platform === "win32")("schedule exits with status 125 if Node.js has been removed", async () => {
+  const { execPath } = process;
+  onTestFinished(() => void Object.assign(process, { execPath }));
+  process.execPath = join(directory, "removed-node");
+  const result = await call(["schedule", "/unsupervised", "--every", "200ms", "--", "true"], server);
+  expect(result).toMatchObject({ status: 125, stderr: expect.stringContaining("to supervise the command") });
 });
 
 test.each([
