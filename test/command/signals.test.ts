@@ -274,11 +274,12 @@ describe.skipIf(!isInstalled("script") || !platformHas("/proc"))("on a terminal"
     expect(running.stdout).not.toContain("got SIGTERM");
   });
 
-  test("the job of lock is killed before fg if Ctrl-Z outlasts the lease", async () => {
-    const { running, worker } = await suspendLock("/suspended --session-timeout 6s");
+  test("the job of lock handles SIGTERM and is killed before fg if Ctrl-Z outlasts the lease", async () => {
+    const { running, worker } = await suspendLock("/suspended --session-timeout 6s --kill-after 2s");
     await worker.exited;
     running.type('fg; echo "status $?."\n');
     await running.waitForOutput("status 123.");
+    expect(running.stdout).toContain("got SIGTERM");
   });
 
   test("shell kills the remaining worker on a second Ctrl-C, and continues", async () => {

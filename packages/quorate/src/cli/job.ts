@@ -124,7 +124,7 @@ function jobInSharedGroup(child: Child, groupId: number | undefined, marker: str
   };
   return {
     kill(signal) {
-      if (signal === "SIGKILL" || child.hasExited()) return signalAll(findPids, signal);
+      if (signal === "SIGKILL" || signal === "SIGCONT" || child.hasExited()) return signalAll(findPids, signal);
       // The child may forward the signal, as npm does, and a second one can cut a worker's shutdown short.
       findPids();
       child.onceExited(() => signalAll(findPids, signal));

@@ -41,6 +41,8 @@ function onDeadline(): void {
   // The report comes first, so that `quorate` does not take the job's exit for its result.
   process.stdout.write("expired\n");
   job.kill("SIGTERM");
+  // Ctrl-Z has stopped the job too, and a stopped process cannot handle a signal.
+  job.kill("SIGCONT");
   scheduleKill();
 }
 
