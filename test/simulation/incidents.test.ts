@@ -33,9 +33,9 @@ describe("delete() with recursive", () => {
       }
       await sleep(500);
       const operator = await connect(connectString, distant(20));
-      await operator.delete("/app", { recursive: true });
+      await expect(operator.delete("/app", { recursive: true })).rejects.toMatchObject({ code: "NOT_EMPTY" });
       await sleep(1_000);
-      expect(terms).toBeLessThanOrEqual(20);
+      expect(terms).toBeLessThanOrEqual(4);
       for (const path of ["/app/a", "/app/b"]) expect(await operator.children(path)).toHaveLength(2);
     }));
 
@@ -63,6 +63,23 @@ describe("delete() with recursive", () => {
       expect(error).toMatchObject({ code: "NOT_EMPTY", message: expect.stringContaining("quorate unlock") });
     }),
   );
+
+  it("rejects with NOT_EMPTY after one pass over an election with 10 candidates", () =>
+    simulate({ seed: 1 }, async (world) => {
+      const { connectString } = world.ensemble({ members: 1 });
+      let terms = 0;
+      for (let count = 0; count < 10; count++) {
+        new LeaderLatch(await connect(connectString, { logger: false }), "/app/leader")
+          .run((term) => (terms++, term.ended))
+          .catch(() => {});
+      }
+      await sleep(1_000);
+      const operator = await connect(connectString, distant(20));
+      const error = await operator.delete("/app", { recursive: true }).catch((reason: unknown) => reason);
+      await sleep(1_000);
+      expect(terms).toBe(2);
+      expect(error).toMatchObject({ code: "NOT_EMPTY", message: expect.stringContaining("this election") });
+    }));
 
   it("rejects with NOT_EMPTY while kept nodes keep refilling the tree, and then deletes no more znodes", () =>
     simulate({ seed: 1 }, async (world) => {

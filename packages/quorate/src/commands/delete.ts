@@ -25,7 +25,7 @@ export function remove(): Command {
       arguments: [["<path>", ""]],
       summary: "Delete a znode",
       details:
-        "With --recursive, fails with status 4 if other clients keep creating znodes in the subtree, or if contenders rejoin a lock in it. For a stuck lock, use 'quorate unlock'.",
+        "With --recursive, fails with status 4 if other clients keep creating znodes in the subtree, or if contenders rejoin a lock or an election in it. For a stuck lock, use 'quorate unlock'.",
       examples: [
         ["delete /config/old", "fails with status 4 if it has children"],
         ["delete /config/old --recursive", "also delete its descendants"],
