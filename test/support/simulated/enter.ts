@@ -1,8 +1,8 @@
-import { afterAll, beforeAll, beforeEach } from "vitest";
+import { afterAll, beforeAll } from "vitest";
 import { SimulatedWorld } from "../../../packages/testing/src/simulation/world.ts";
 import { eventually } from "../eventually.ts";
 import { settings } from "./settings.ts";
-import { beIn, thisWorld } from "./world.ts";
+import { beIn } from "./world.ts";
 
 /**
  * The setup file that runs an ordinary suite in a simulation: each file gets its own world in virtual time, from its
@@ -28,9 +28,6 @@ beforeAll(async () => {
     over.catch(reject);
   });
 });
-
-// Re-enters the test's own host, because vitest's code between tests may have run as another.
-beforeEach(() => thisWorld().run(0));
 
 afterAll(async () => {
   leave();

@@ -1,6 +1,6 @@
 import os from "node:os";
 import { sharedState } from "../runtime/realm.ts";
-import { isSimulated } from "./simulation-scope.ts";
+import { type SimulatedHost, simulatedHost } from "./simulation-scope.ts";
 import { timers } from "./timers.ts";
 
 /**
@@ -36,7 +36,7 @@ const maxReadingGapMs = 20;
 const maxSleeps = 16;
 
 /** The last readings of one machine's clocks. */
-export interface ClockMemory {
+interface ClockMemory {
   sleeps: readonly Sleep[];
   monotonic: () => number;
   lastLookAt: number;
@@ -45,11 +45,20 @@ export interface ClockMemory {
   uptimeAhead: number;
 }
 
-/** A simulation has its own clocks, which are unrelated to the real ones. */
-const memories = sharedState<{ real?: ClockMemory; simulated?: ClockMemory }>("clock-memories", () => ({}));
+const memories = sharedState<{ real?: ClockMemory }>("clock-memories", () => ({}));
+
+/** Each simulated machine has its own clocks, which stop and run independently. */
+const simulatedMemories = sharedState("simulated-clock-memories", () => new WeakMap<SimulatedHost, ClockMemory>());
 
 function currentMemory(): ClockMemory {
-  return isSimulated() ? (memories.simulated ??= initialMemory()) : (memories.real ??= initialMemory());
+  const host = simulatedHost();
+  if (host === undefined) return (memories.real ??= initialMemory());
+  let memory = simulatedMemories.get(host);
+  if (memory === undefined) {
+    memory = initialMemory();
+    simulatedMemories.set(host, memory);
+  }
+  return memory;
 }
 
 /**
@@ -90,18 +99,7 @@ export function elapsedBetween(from: number, to: number): number {
 
 /** Discards all readings. Call it after replacing or restoring the clocks, which makes earlier readings meaningless. */
 export function resetClock(): void {
-  swapClockMemory(undefined);
-}
-
-/**
- * Switches to another simulated machine, whose clocks stop and run independently.
- *
- * @returns the memory of the previous machine
- */
-export function swapClockMemory(next: ClockMemory | undefined): ClockMemory {
-  const before = currentMemory();
-  memories[isSimulated() ? "simulated" : "real"] = next ?? initialMemory();
-  return before;
+  Object.assign(currentMemory(), initialMemory());
 }
 
 function initialMemory(): ClockMemory {

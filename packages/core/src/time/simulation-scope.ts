@@ -1,11 +1,19 @@
 import { sharedState } from "../runtime/realm.ts";
 
+/** One process of a simulation, on its own machine. */
+export interface SimulatedHost {
+  /** Calls `run` immediately. It and everything that it starts belong to this host. */
+  within<T>(run: () => T): T;
+}
+
 /** Separates the code of a running simulation from the real clients in the same thread. */
 export interface SimulationScope {
   /** Whether the calling code belongs to the simulation. */
   isInside(): boolean;
   /** Runs a callback, and everything that it starts, outside the simulation. */
   exit<T>(run: () => T): T;
+  /** The host that the calling code belongs to. Undefined outside the simulation. */
+  currentHost(): SimulatedHost | undefined;
 }
 
 const state = sharedState<{ scope: SimulationScope | undefined }>("simulation-scope", () => ({ scope: undefined }));
@@ -23,6 +31,17 @@ export function isSimulationRunning(): boolean {
 /** Whether the calling code belongs to a simulation. */
 export function isSimulated(): boolean {
   return state.scope?.isInside() === true;
+}
+
+/** The host that the calling code belongs to. Undefined outside a simulation. */
+export function simulatedHost(): SimulatedHost | undefined {
+  return state.scope?.currentHost();
+}
+
+/** In a simulation, makes a function run on the current host, even if another host calls it. */
+export function bindToHost<Args extends unknown[], T>(run: (...args: Args) => T): (...args: Args) => T {
+  const host = simulatedHost();
+  return host === undefined ? run : (...args) => host.within(() => run(...args));
 }
 
 /** Runs a callback with the real clocks, timers and sockets, even if a simulation calls it. */

@@ -1,5 +1,6 @@
 import { allCapabilities } from "../driver/capabilities.ts";
 import type { Driver } from "../driver/driver.ts";
+import { bindToHost } from "../time/simulation-scope.ts";
 import type { Transport } from "../transport/transport.ts";
 import type { WireContext } from "./attempt.ts";
 import { CachingResolver } from "./caching-resolver.ts";
@@ -25,5 +26,6 @@ export function sessionOpener(parts: {
     resolver: new CachingResolver(transport),
     serverAt: (address, port) => servers.at(address, port, capabilities),
   };
-  return (options, events) => new WireSession(context, options, events);
+  // A session's connections belong to the simulated process that opened it.
+  return (options, events) => new WireSession({ ...context, connect: bindToHost(parts.connect) }, options, events);
 }

@@ -575,8 +575,10 @@ describe("while a simulation runs", () => {
     let isInside = true;
     const now = performance.now.bind(performance);
     const clock = vi.spyOn(performance, "now").mockImplementation(() => now() + (isInside ? 3_600_000 : 0));
+    const host = { within: <T>(run: () => T): T => run() };
     setSimulationScope({
       isInside: () => isInside,
+      currentHost: () => (isInside ? host : undefined),
       exit: (run) => {
         const wasInside = isInside;
         isInside = false;

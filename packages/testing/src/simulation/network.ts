@@ -15,6 +15,7 @@ interface Listener {
 export class Network implements Transport {
   readonly #timeline: Timeline;
   readonly #random: SeededRandom;
+  readonly #currentHost: () => Host;
   /** By name. */
   readonly #listeners = new Map<string, Listener>();
   /** By the ids of both hosts. */
@@ -24,7 +25,8 @@ export class Network implements Transport {
   readonly #addresses = new Map<string, string>();
   #lastPort = 0;
 
-  constructor(timeline: Timeline, random: SeededRandom) {
+  constructor(timeline: Timeline, random: SeededRandom, currentHost: () => Host) {
+    this.#currentHost = currentHost;
     this.#timeline = timeline;
     this.#random = random;
   }
@@ -60,7 +62,8 @@ export class Network implements Transport {
   }
 
   connect({ address }: StreamTarget, events: StreamEvents): ByteStream {
-    const client = this.#timeline.current;
+    const client = this.#currentHost();
+    if (!client.isAlive) return deadStream;
     const listener = this.#listeners.get(address);
     if (listener === undefined) throw new Error(`no simulated server listens at ${address}`);
     const { host: server, accept } = listener;
@@ -88,6 +91,9 @@ export class Network implements Transport {
     return address;
   }
 }
+
+/** The stream of a dead process: it never opens, and no server sees it. */
+const deadStream: ByteStream = { queuedBytes: 0, write: () => {}, destroy: () => {} };
 
 /** Accepts a connection. Returns undefined to refuse it. */
 type Accept = (stream: ServerStream) => ServerStreamEvents | undefined;

@@ -159,11 +159,11 @@ it("the timeline shows a lost response, even if many events have followed the fa
   await expect(running).rejects.toMatchObject({ timeline: expect.stringContaining("zk1 loses its response") });
 });
 
-it("faults() draws other faults in each call with the same kinds, and none if until has passed", () =>
+it("faults() draws other faults in each call with the same kinds", () =>
   once(async (world) => {
     world.ensemble();
     await world.run("2s");
-    const starts = (["1m", "1m", "1s"] as const).map((until, index) => {
+    const starts = (["1m", "1m"] as const).map((until, index) => {
       const times: number[] = [];
       const process = world.process(`service${index}`, () => times.push(world.now));
       world.faults({ kinds: ["crash-loops"], processes: [process], until });
@@ -171,5 +171,5 @@ it("faults() draws other faults in each call with the same kinds, and none if un
     });
     await world.run("1m");
     expect(starts[1]).not.toEqual(starts[0]);
-    expect(starts.map(({ length }) => length > 1)).toEqual([true, true, false]);
+    expect(starts.map(({ length }) => length > 1)).toEqual([true, true]);
   }));

@@ -1,4 +1,3 @@
-import { type ClockMemory, swapClockMemory } from "@quorate/core/internal";
 import type { Executor, Schedule, ScheduledEvent } from "./schedule.ts";
 
 /** The wall-clock time at which every world starts, in milliseconds since 1970. */
@@ -18,14 +17,12 @@ export function checkClockOffset(offsetMs: number): void {
 /** The purpose of a host. The servers of a simulation use neither promises nor ticks. */
 export type HostKind = "program" | "server";
 
-/** The state that all hosts share: the simulated time and the running host. */
+/** The state that all hosts share: the simulated time and the order of events. */
 export interface Timeline {
   readonly schedule: Schedule;
   now: number;
-  /** The host whose code is running. An event and all its promise reactions belong to one host. */
-  current: Host;
-  /** The program that ran last. Clients cache readings of its clocks; servers do not. */
-  lastProgram: Host;
+  /** Calls `run` in the async context of `host`. */
+  enter<T>(host: Host, run: () => T): T;
   /** Breaks ties between hosts that have events due at the same time. */
   rankOf(hostId: number, dueAt: number): number;
 }
@@ -70,8 +67,6 @@ export class Host implements Executor {
   /** How long the machine was suspended, in total. */
   #sleptMs = 0;
   #asleepSince: number | undefined;
-  /** Saves the clock readings that this process's clients have cached, while another process runs. */
-  #clockMemory: ClockMemory | undefined;
 
   constructor(name: string, id: number, timeline: Timeline, use: HostKind) {
     this.name = name;
@@ -202,12 +197,11 @@ export class Host implements Executor {
       this.#held.push(run);
       return;
     }
-    const timeline = this.#timeline;
-    timeline.current = this;
-    if (!this.isSynchronous && timeline.lastProgram !== this) {
-      timeline.lastProgram.#clockMemory = swapClockMemory(this.#clockMemory);
-      timeline.lastProgram = this;
-    }
-    run();
+    this.within(run);
+  }
+
+  /** Calls `run` immediately, even if the host is frozen or dead. Everything that it starts belongs to this host. */
+  within<T>(run: () => T): T {
+    return this.#timeline.enter(this, run);
   }
 }
