@@ -40,5 +40,6 @@ function onRace<T>(promise: Promise<T>, listener: () => void): Promise<T> {
     if (onFulfilled && onRejected) listener();
     return onRace(then(onFulfilled, onRejected), listener);
   };
+  // oxlint-disable-next-line unicorn/no-thenable -- it is a promise
   return Object.defineProperty(promise, "then", { value });
 }

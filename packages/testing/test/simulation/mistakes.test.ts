@@ -20,7 +20,7 @@ test("faults() throws for an unknown option", () =>
 test.each<[string, (world: World) => Promise<unknown>]>([
   ["directly", (world) => world.run("1m")],
   ["with then()", (world) => world.run("1m").then(() => {})],
-  ["in a helper", async (world) => void (await world.run("1m"))],
+  ["in a helper", async (world) => await world.run("1m")],
 ])("simulate() rejects if its callback calls world.run() %s and does not await it", async (_, wait) => {
   await expect(simulate({ seed: 1 }, (world) => void wait(world))).rejects.toMatchObject({
     cause: invalid('world.run("1m") was pending: await it'),
