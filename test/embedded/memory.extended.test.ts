@@ -214,3 +214,14 @@ test("a read lock that is never idle frees its former readers", async () => {
   }
   expect(await countRetained(readers)).toBeLessThanOrEqual(maxRetained);
 });
+
+test("the list of open clients frees closed clients and their leases", async () => {
+  const dropped: WeakRef<object>[] = [];
+  const useAndClose = async (): Promise<void> => {
+    const other = await connect(server.connectString);
+    dropped.push(new WeakRef(other), new WeakRef(await new Mutex(other, "/lock").acquire()));
+    await other.close();
+  };
+  for (let run = 0; run < runCount; run++) await useAndClose();
+  expect(await countRetained(dropped)).toBeLessThanOrEqual(maxRetained);
+});

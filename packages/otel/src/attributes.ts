@@ -1,6 +1,6 @@
 import type { Attributes } from "@opentelemetry/api";
-import type { OperationTrace } from "@quorate/core";
-import { isError } from "@quorate/core/internal";
+import type { Client, OperationTrace } from "@quorate/core";
+import { chrootOf, clientOfRecipe, isError, redactUrls } from "@quorate/core/internal";
 
 /** The name of the meter and of the tracer. */
 export const scopeName = "@quorate/otel";
@@ -22,6 +22,22 @@ export function operationAttributes({ op }: OperationTrace, error: unknown): Att
   attributes["db.response.status_code"] = code;
   if (!expectedCodes.has(code)) attributes["error.type"] = code;
   return attributes;
+}
+
+/** Separates the series of equal paths under different chroots. Empty without a chroot. */
+export function chrootAttributes(chroot: string | undefined): Attributes {
+  return chroot === undefined || chroot === "" ? {} : { "quorate.chroot": redactUrls(chroot) };
+}
+
+/** `""` if the recipe's client has none. Undefined if the application has implemented the recipe's interface itself. */
+export function chrootOfRecipe(recipe: object): string | undefined {
+  const client = clientOfRecipe(recipe);
+  return client === undefined ? undefined : chrootOf(client as Client);
+}
+
+/** The attributes that identify the series of an observed recipe. */
+export function recipeAttributes(recipe: object, name: string, value: string): Attributes {
+  return { [name]: value, ...chrootAttributes(chrootOfRecipe(recipe)) };
 }
 
 /** The error's `code`, which is stable for Quorate's errors, or else its name. */

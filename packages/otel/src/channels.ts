@@ -1,10 +1,12 @@
 import { subscribe, tracingChannel, unsubscribe } from "node:diagnostics_channel";
 import type { LeasedResource, LeaseTrace, OperationTrace, SharedTrace, StateTrace, WaitTrace } from "@quorate/core";
 
+export type ChrootedResource = LeasedResource & Pick<LeaseTrace, "chroot">;
+
 interface Events {
   readonly "quorate:state": StateTrace;
   readonly "quorate:lease": LeaseTrace;
-  readonly "quorate:contender": LeasedResource;
+  readonly "quorate:contender": ChrootedResource;
   readonly "quorate:caller": object;
   readonly "quorate:shared": SharedTrace;
 }

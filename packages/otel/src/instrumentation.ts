@@ -1,11 +1,20 @@
-import { type Meter, type MeterProvider, metrics, type Tracer, type TracerProvider, trace } from "@opentelemetry/api";
+import {
+  createNoopMeter,
+  diag,
+  type Meter,
+  type MeterProvider,
+  metrics,
+  type Tracer,
+  type TracerProvider,
+  trace,
+} from "@opentelemetry/api";
 import type { LeasedResource } from "@quorate/core";
-import { invalidArgument } from "@quorate/core/internal";
+import { guarded, invalidArgument, isPromise } from "@quorate/core/internal";
 import { scopeName } from "./attributes.ts";
-import type { Observed, ObservedQueue, ObservedSchedule, ObservedService } from "./gauges.ts";
-import { recordMetrics } from "./metrics.ts";
-import type { ObservedConfig, ObservedElection, ObservedRegistration, Probed } from "./probes.ts";
+import type { ObservedQueue, ObservedSchedule, ObservedService } from "./gauges.ts";
+import type { ObservedConfig, ObservedElection, ObservedRegistration, Probe } from "./probes.ts";
 import { addConfigProbe, addRegistrationProbe } from "./probes.ts";
+import { joinRecording } from "./recordings.ts";
 import { recordSpans } from "./spans.ts";
 import { scopeVersion } from "./version.ts";
 
@@ -29,10 +38,15 @@ export interface QuorateInstrumentationConfig {
 }
 
 /**
- * OpenTelemetry metrics and spans for all Quorate clients in this process. Pass it either to `registerInstrumentations()`
- * or to `NodeSDK`: a second registration replaces the meter provider of the first. Register it before the first
- * `connect()`, because it does not count clients and leases that already exist.
+ * OpenTelemetry metrics and spans for all Quorate clients in this process. Pass it to `registerInstrumentations()` or to
+ * `NodeSDK`.
  *
+ * - The gauges include the clients and leases that already exist, except in a simulation. Counters start with the
+ *   registration.
+ * - Instrumentations with the same meter provider count each event once, and export the observed recipes of all of
+ *   them. The first `metricPath` that returns a path decides.
+ * - A series with a path or a name has the attribute `quorate.chroot` if the client has a chroot, except for
+ *   `observeLocks()`. If observed recipes share a series, it has the worse value.
  * - The series of leadership terms and of lost locks start at 0, so that `increase()` sees a process's first event,
  *   unless it precedes the first scrape. Other series, and those with a path, start at 0 when a contender first waits.
  * - A candidate that yields to one with a higher priority may count as an acquisition.
@@ -53,12 +67,23 @@ export interface QuorateInstrumentationConfig {
 export class QuorateInstrumentation {
   readonly instrumentationName: string = scopeName;
   readonly instrumentationVersion: string = scopeVersion;
-  readonly #observed: Observed = { queues: new Set(), schedules: new Set(), services: new Set() };
-  readonly #probed: Probed = { elections: new Set(), locks: new Set(), configs: new Set(), registrations: new Set() };
+  readonly #observed = {
+    queues: new Set<ObservedQueue>(),
+    schedules: new Set<ObservedSchedule>(),
+    services: new Set<ObservedService>(),
+  };
+  readonly #probed = {
+    elections: new Set<ObservedElection>(),
+    locks: new Set<{ readonly path: string }>(),
+    configs: new Set<Probe>(),
+    registrations: new Set<Probe>(),
+  };
   #config: QuorateInstrumentationConfig = {};
   #tracer: Tracer | undefined;
   #meter: Meter | undefined;
-  #stop: (() => void) | undefined;
+  /** Both are defined while the instrumentation is enabled. */
+  #recording: { readonly meter: Meter; readonly leave: () => void } | undefined;
+  #stopSpans: (() => void) | undefined;
 
   constructor(config: QuorateInstrumentationConfig = {}) {
     this.setConfig(config);
@@ -67,31 +92,27 @@ export class QuorateInstrumentation {
 
   /** Idempotent. */
   enable(): void {
-    if (this.#stop !== undefined) return;
-    const { metricPath = () => undefined, requireParentSpan = false } = this.#config;
-    const measured = { observed: this.#observed, probed: this.#probed, pathOf: metricPath };
-    const stopMetrics = recordMetrics(this.#meter ?? metrics.getMeter(scopeName, scopeVersion), measured);
-    const stopSpans = recordSpans(this.#tracer ?? trace.getTracer(scopeName, scopeVersion), { requireParentSpan });
-    this.#stop = () => {
-      stopMetrics();
-      stopSpans();
-    };
+    if (this.#recording === undefined) this.#useProviders();
   }
 
-  /** Removes all subscriptions, so that Quorate runs without instrumentation. */
+  /** Removes this instrumentation's subscriptions and observations from the export. */
   disable(): void {
-    this.#stop?.();
-    this.#stop = undefined;
+    this.#recording?.leave();
+    this.#stopSpans?.();
+    this.#recording = undefined;
+    this.#stopSpans = undefined;
   }
 
   setTracerProvider(provider: TracerProvider): void {
     this.#tracer = provider.getTracer(scopeName, scopeVersion);
-    this.#restart();
+    if (this.#recording !== undefined) this.#useProviders();
   }
 
+  /** Ignores a no-op provider if it already has another: a registration without a provider passes the no-op one. */
   setMeterProvider(provider: MeterProvider): void {
-    this.#meter = provider.getMeter(scopeName, scopeVersion);
-    this.#restart();
+    const meter = provider.getMeter(scopeName, scopeVersion);
+    this.#meter = isNoop(meter) ? (this.#meter ?? this.#recording?.meter ?? meter) : meter;
+    if (this.#recording !== undefined) this.#useProviders();
   }
 
   getConfig(): QuorateInstrumentationConfig {
@@ -100,7 +121,9 @@ export class QuorateInstrumentation {
 
   setConfig(config: QuorateInstrumentationConfig): void {
     this.#config = { enabled: true, ...config };
-    this.#restart();
+    if (this.#recording === undefined) return;
+    this.disable();
+    this.enable();
   }
 
   /**
@@ -127,7 +150,7 @@ export class QuorateInstrumentation {
 
   /**
    * Exports a discovered service's instance counts, from its local cache, until the service or its client is closed.
-   * Observe one view of each name: the counts of two views with the same name overwrite each other.
+   * Views with the same name and chroot share their series, which have the smallest count among them.
    *
    * @returns a function that stops the export
    */
@@ -152,7 +175,7 @@ export class QuorateInstrumentation {
   }
 
   /**
-   * Exports for how long this process has held a lock or a permit at or below a path, as one series. Pass a lock, or
+   * Exports for how long this process has held a lock or a permit at or below a path, as one series for all chroots. Pass a lock, or
    * `{ path }` with the parent of many locks. With `handOffs`, the tasks that share a znode count as one hold. It
    * sends no requests, and the series does not end when a client is closed.
    *
@@ -187,10 +210,31 @@ export class QuorateInstrumentation {
     return addRegistrationProbe(this.#probed.registrations, registration);
   }
 
-  /** Resets the counts of clients and leases. */
-  #restart(): void {
-    if (this.#stop === undefined) return;
-    this.disable();
-    this.enable();
+  /** Keeps the recording if the meter is the same, so that the requests and waits in flight are still measured. */
+  #useProviders(): void {
+    const meter = this.#meter ?? metrics.getMeter(scopeName, scopeVersion);
+    if (meter !== this.#recording?.meter) {
+      this.#recording?.leave();
+      const measured = { observed: this.#observed, probed: this.#probed, pathOf: guardedPath(this.#config) };
+      this.#recording = { meter, leave: joinRecording(meter, measured) };
+    }
+    const { requireParentSpan = false } = this.#config;
+    this.#stopSpans?.();
+    this.#stopSpans = recordSpans(this.#tracer ?? trace.getTracer(scopeName, scopeVersion), { requireParentSpan });
   }
+}
+
+/** Compares the class's name, because each copy of `@opentelemetry/api` has its own no-op meter. */
+function isNoop(meter: Meter): boolean {
+  return meter === createNoopMeter() || meter.constructor?.name === "NoopMeter";
+}
+
+/** Node.js turns the error of a channel's subscriber into an uncaught exception. */
+function guardedPath({ metricPath }: QuorateInstrumentationConfig): (resource: LeasedResource) => string | undefined {
+  if (metricPath === undefined) return () => undefined;
+  return (resource) => {
+    const call = (): string | undefined => metricPath(resource);
+    const path = guarded(diag, `${scopeName}: metricPath`, call, () => undefined);
+    return isPromise(path) ? undefined : path;
+  };
 }

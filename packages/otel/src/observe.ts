@@ -42,22 +42,39 @@ export function observe(instrument: Observable, report: ObservableCallback): () 
   };
 }
 
-export interface Reading {
-  readonly value: number;
+export interface Reading<Value = number> {
+  readonly value: Value;
   readonly attributes: Attributes;
+}
+
+type Worse<Value> = (one: Value, other: Value) => Value;
+
+export function worstOfEachSeries<Value>(readings: readonly Reading<Value>[], worse: Worse<Value>): Reading<Value>[] {
+  const series = new Map<string, Reading<Value>>();
+  for (const { value, attributes } of readings) {
+    const key = JSON.stringify(attributes);
+    const known = series.get(key);
+    series.set(key, { value: known === undefined ? value : worse(known.value, value), attributes });
+  }
+  return [...series.values()];
 }
 
 /**
  * Exports only the series that `read` returns each time. If the SDK cannot forget a series that has ended, its last
  * value is NaN, which satisfies no threshold.
  *
+ * @param worse chooses between two readings of one series, so that a healthy recipe never hides a failing one
  * @returns a function that removes the callback and ends its series
  */
-export function observeGauge(gauge: Observable, read: () => Promise<readonly Reading[]>): () => void {
+export function observeGauge(
+  gauge: Observable,
+  read: () => Promise<readonly Reading[]>,
+  worse: Worse<number> = Math.max,
+): () => void {
   let previous: readonly Reading[] = [];
   let isStopped = false;
   const stop = observe(gauge, async (result) => {
-    const readings = await read();
+    const readings = worstOfEachSeries(await read(), worse);
     if (isStopped) return;
     if (!forgetSeries(gauge)) for (const { attributes } of previous) result.observe(Number.NaN, attributes);
     // This replaces the NaN of each series that continues.

@@ -1,7 +1,8 @@
-import type { Meter } from "@opentelemetry/api";
-import { catchNoAuth } from "@quorate/core/internal";
+import type { Attributes, Meter } from "@opentelemetry/api";
+import { catchNoAuth, heldLeases } from "@quorate/core/internal";
+import { recipeAttributes } from "./attributes.ts";
 import { listen } from "./channels.ts";
-import { readAll, readOptions } from "./gauges.ts";
+import { type Recipes, readAll, readOptions } from "./gauges.ts";
 import { observeGauge, type Reading } from "./observe.ts";
 
 /** A `ConfigWatcher` or a `ConfigTree` of `@quorate/config`. */
@@ -29,17 +30,17 @@ export interface ObservedRegistration {
 }
 
 /** Checks a configuration or a registration without a request and without side effects. */
-interface Probe {
-  readonly label: string;
+export interface Probe {
+  readonly attributes: Attributes;
   isFailing(): boolean;
 }
 
 /** The recipes whose health the application has asked to observe. */
 export interface Probed {
-  readonly elections: Set<ObservedElection>;
-  readonly locks: Set<{ readonly path: string }>;
-  readonly configs: Set<Probe>;
-  readonly registrations: Set<Probe>;
+  readonly elections: Recipes<ObservedElection>;
+  readonly locks: Recipes<{ readonly path: string }>;
+  readonly configs: Recipes<Probe>;
+  readonly registrations: Recipes<Probe>;
 }
 
 /** The kinds of the leases of `@quorate/lock`. */
@@ -59,12 +60,15 @@ function observeElections(meter: Meter, elections: Probed["elections"]): () => v
   const hasLeader = meter.createObservableGauge("quorate.election.has_leader", {
     description: "1 if an election has a leader, or else 0.",
   });
-  return observeGauge(hasLeader, async () =>
-    (await readAll(elections, (latch) => catchNoAuth(latch.leader(readOptions)))).map(([{ path }, leader]) => ({
-      // A candidate cannot lead without read permission. If another process sees a leader, the alert believes it.
-      value: leader === undefined || leader === "unreadable" ? 0 : 1,
-      attributes: { "quorate.lease.path": path },
-    })),
+  return observeGauge(
+    hasLeader,
+    async () =>
+      (await readAll(elections, (latch) => catchNoAuth(latch.leader(readOptions)))).map(([latch, leader]) => ({
+        // A candidate cannot lead without read permission. If another process sees a leader, the alert believes it.
+        value: leader === undefined || leader === "unreadable" ? 0 : 1,
+        attributes: recipeAttributes(latch, "quorate.lease.path", latch.path),
+      })),
+    Math.min,
   );
 }
 
@@ -75,6 +79,9 @@ function observeLocks(meter: Meter, locks: Probed["locks"]): (() => void)[] {
   });
   // By lease, oldest first.
   const holds = new Map<object, { readonly path: string; readonly since: number }>();
+  for (const { lease, kind, path, ageMs } of heldLeases().toSorted((one, other) => other.ageMs - one.ageMs)) {
+    if (lockKinds.includes(kind)) holds.set(lease, { path, since: performance.now() - ageMs });
+  }
   const stopListening = listen("quorate:lease", ({ lease, kind, path, state }) => {
     if (state === "acquired" && lockKinds.includes(kind)) holds.set(lease, { path, since: performance.now() });
     else holds.delete(lease);
@@ -92,20 +99,18 @@ function observeConfigs(meter: Meter, configs: Probed["configs"]): () => void {
   const outdated = meter.createObservableGauge("quorate.config.outdated", {
     description: "1 if a configuration's stored value is invalid, deleted or unreadable, or else 0.",
   });
-  return observeGauge(outdated, async () => readProbes(configs, "quorate.config.path"));
+  return observeGauge(outdated, async () => readProbes(configs));
 }
 
 function observeRegistrations(meter: Meter, registrations: Probed["registrations"]): () => void {
   const absent = meter.createObservableGauge("quorate.registration.absent", {
     description: "1 if a registration or an ephemeral node is absent, or else 0.",
   });
-  return observeGauge(absent, async () => readProbes(registrations, "quorate.registration.name"));
+  return observeGauge(absent, async () => readProbes(registrations));
 }
 
-/** Probes with the same label share a series, which is 1 if any of them is failing. */
-function readProbes(probes: ReadonlySet<Probe>, attribute: string): Reading[] {
-  const failing = new Set([...probes].filter((probe) => probe.isFailing()).map(({ label }) => label));
-  return [...probes].map(({ label }) => ({ value: failing.has(label) ? 1 : 0, attributes: { [attribute]: label } }));
+function readProbes(probes: Iterable<Probe>): Reading[] {
+  return [...probes].map((probe) => ({ value: probe.isFailing() ? 1 : 0, attributes: probe.attributes }));
 }
 
 /** @returns a function that removes the probe */
@@ -114,17 +119,19 @@ export function addConfigProbe(probes: Set<Probe>, config: ObservedConfig): () =
   // A tree leaves out a znode that it has never read, and is then not stale.
   const isUnreadable = () => config.unreadable.length > 0 && config.stale;
   if ("paths" in config) {
+    const attributes = recipeAttributes(config, "quorate.config.path", config.paths.join());
     // A tree emits no event if its last valid value returns, so each export reads its state.
-    const probe = { label: config.paths.join(), isFailing: () => isUnusable() || isUnreadable() };
+    const probe = { attributes, isFailing: () => isUnusable() || isUnreadable() };
     return addUntilClosed(probes, probe, config.watch());
   }
   // An export must not read a watcher's `invalid` or `version`: that decides which write `set({ version })` expects.
   let keepsOldValue = isUnusable();
+  const attributes = recipeAttributes(config, "quorate.config.path", config.path);
   const stops = [
     config.on("invalid", () => (keepsOldValue = true)),
     config.on("missing", () => (keepsOldValue = true)),
     config.on("change", () => (keepsOldValue = false)),
-    addUntilClosed(probes, { label: config.path, isFailing: () => keepsOldValue || isUnreadable() }, config.watch()),
+    addUntilClosed(probes, { attributes, isFailing: () => keepsOldValue || isUnreadable() }, config.watch()),
   ];
   return () => {
     for (const stop of stops) stop();
@@ -135,7 +142,12 @@ export function addConfigProbe(probes: Set<Probe>, config: ObservedConfig): () =
 export function addRegistrationProbe(probes: Set<Probe>, registration: ObservedRegistration): () => void {
   // An export must not read `state`: after a freeze, that gives up a session which an unread response could save.
   let isAbsent = false;
-  const probe = { label: registration.path ?? registration.name, isFailing: () => isAbsent };
+  const attributes = recipeAttributes(
+    registration,
+    "quorate.registration.name",
+    registration.path ?? registration.name,
+  );
+  const probe = { attributes, isFailing: () => isAbsent };
   return addUntilClosed(probes, probe, registration.states(), ({ kind }) => (isAbsent = kind === "absent"));
 }
 

@@ -2,6 +2,7 @@ import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { PrometheusSerializer } from "@opentelemetry/exporter-prometheus";
 import { connect } from "@quorate/core";
+import { LeaderLatch } from "@quorate/leader";
 import { Schedule } from "@quorate/schedule";
 import { Queue } from "@quorate/sync";
 import { EmbeddedServer } from "@quorate/testing";
@@ -21,6 +22,10 @@ beforeAll(async () => {
   exported.instrumentation.observeQueue(new Queue(other, "/queue"));
   exported.instrumentation.observeSchedule(new Schedule(other, "/backup", { every: "1h" }));
   exported.instrumentation.observeService({ name: "orders", instances: [] });
+  await using eu = await connect(`${server.connectString}/eu`);
+  await using us = await connect(`${server.connectString}/us`);
+  for (const each of [eu, us]) exported.instrumentation.observeElection(new LeaderLatch(each, "/feed"));
+  exported.instrumentation.observeSchedule(new Schedule(eu, "/backup", { every: "1h" }));
   await client.close();
   await expect(client.get("/a")).rejects.toThrow("closed");
   lines = new PrometheusSerializer().serialize(await exported.metrics()).split("\n");
@@ -289,6 +294,24 @@ describe.skipIf(promtool === undefined)("with promtool", () => {
       expect(await evaluate(inputs, firingIn(firing), "1m", code)).toBeUndefined();
       expect(await evaluate(inputs, firingIn(firingWithShippedRule))).toBeUndefined();
     });
+  });
+
+  test("QuorateNoLeader fires for one chroot while the same path has a leader in another", async () => {
+    const inputs: Input[] = [
+      ['quorate_election_has_leader.*"/eu"', "0x10"],
+      ['quorate_election_has_leader.*"/us"', "1x10"],
+    ];
+    const labels = { quorate_chroot: "/eu", quorate_lease_path: "/feed" };
+    const tests = alertTests("QuorateNoLeader", labels, "Election /eu/feed has no leader", { 5: true });
+    expect(await evaluate(inputs, tests)).toBeUndefined();
+  });
+
+  test("QuorateScheduleOverdue is silent if a series without a chroot continues with one", async () => {
+    const inputs: Input[] = [
+      [due, "300x3 stale"],
+      [`${due}.*"/eu"`, "_x3 300+60x60", "b"],
+    ];
+    expect(await evaluate(inputs, alertTests("QuorateScheduleOverdue", {}, "", { 30: false }))).toBeUndefined();
   });
 
   const failures = "db_client_operation_duration_count.*CLOSED";

@@ -46,7 +46,7 @@ let samples: readonly Sample[];
 beforeAll(async () => {
   await using server = await EmbeddedServer.start();
   await using exported = new Exported();
-  await using client = await connect(server.connectString);
+  await using client = await connect(`${server.connectString}/eu`);
   await new Mutex(client, "/locks/a").run(() => {});
   const latch = new LeaderLatch(client, "/leaders/a");
   exported.instrumentation.observeElection(latch);
@@ -58,7 +58,7 @@ beforeAll(async () => {
   exported.instrumentation.observeService(await registry.discover("orders"));
   exported.instrumentation.observeQueue(new Queue(client, "/queues/a"));
   exported.instrumentation.observeSchedule(new Schedule(client, "/schedules/a", { every: "1h" }));
-  await expect(client.create("/")).rejects.toThrow();
+  await expect(client.delete("/", { version: 99 })).rejects.toThrow();
   const closed = await connect(server.connectString);
   await closed.close();
   await expect(closed.get("/a")).rejects.toThrow("closed");

@@ -10,6 +10,7 @@ import {
   invalidArgument,
   type OptionNames,
   peekState,
+  recordRecipe,
   requireCapability,
   resolveRunTimeoutMs,
   signalOptionNames,
@@ -100,6 +101,7 @@ export class Schedule {
     this.path = path;
     this.id = id;
     this.#client = client;
+    recordRecipe(this, client);
     this.#settings = {
       timetable: normalizeSpec(options, context),
       historyLimit,

@@ -47,6 +47,8 @@ export interface LeaseTrace extends LeasedResource {
   readonly state: "acquired" | "released" | "lost";
   /** Undefined unless the lease was lost. */
   readonly reason: LeaseLostReason | undefined;
+  /** The client's chroot, which `path` omits. Undefined if it has none. */
+  readonly chroot?: string | undefined;
   readonly fencingToken: bigint;
   /** The lease, to distinguish several leases. */
   readonly lease: object;
@@ -56,7 +58,7 @@ export interface LeaseTrace extends LeasedResource {
 export const operationChannel: TracingChannel = tracingChannel("quorate:operation");
 export const waitChannel: TracingChannel = tracingChannel("quorate:wait");
 export const leaseChannel: Channel = channel("quorate:lease");
-/** Publishes the `LeasedResource` of each contender that starts to wait for a lease. */
+/** Publishes the `LeasedResource` and the `chroot` of each contender that starts to wait for a lease. */
 export const contenderChannel: Channel = channel("quorate:contender");
 const stateChannel: Channel = channel("quorate:state");
 
