@@ -80,9 +80,10 @@ export class QuorateInstrumentation {
   };
   #config: QuorateInstrumentationConfig = {};
   #tracer: Tracer | undefined;
-  #meter: Meter | undefined;
-  /** Both are defined while the instrumentation is enabled. */
-  #recording: { readonly meter: Meter; readonly leave: () => void } | undefined;
+  /** The meters of the last global provider and of the last other provider that `setMeterProvider()` was given. */
+  readonly #meters = new Map<"global" | "other", Meter>();
+  /** By meter, the function that leaves its recording. Empty while the instrumentation is disabled. */
+  readonly #recordings = new Map<Meter, () => void>();
   #stopSpans: (() => void) | undefined;
 
   constructor(config: QuorateInstrumentationConfig = {}) {
@@ -92,27 +93,31 @@ export class QuorateInstrumentation {
 
   /** Idempotent. */
   enable(): void {
-    if (this.#recording === undefined) this.#useProviders();
+    if (this.#recordings.size === 0) this.#useProviders();
   }
 
   /** Removes this instrumentation's subscriptions and observations from the export. */
   disable(): void {
-    this.#recording?.leave();
+    for (const leave of this.#recordings.values()) leave();
     this.#stopSpans?.();
-    this.#recording = undefined;
+    this.#recordings.clear();
     this.#stopSpans = undefined;
   }
 
   setTracerProvider(provider: TracerProvider): void {
     this.#tracer = provider.getTracer(scopeName, scopeVersion);
-    if (this.#recording !== undefined) this.#useProviders();
+    if (this.#recordings.size > 0) this.#useProviders();
   }
 
-  /** Ignores a no-op provider if it already has another: a registration without a provider passes the no-op one. */
+  /**
+   * Replaces the previous provider, except that the global provider and another one both get the metrics. It ignores a
+   * no-op provider. A registration without a provider passes the global or the no-op one, so it never ends an export.
+   */
   setMeterProvider(provider: MeterProvider): void {
     const meter = provider.getMeter(scopeName, scopeVersion);
-    this.#meter = isNoop(meter) ? (this.#meter ?? this.#recording?.meter ?? meter) : meter;
-    if (this.#recording !== undefined) this.#useProviders();
+    if (isNoop(meter)) return;
+    this.#meters.set(provider === metrics.getMeterProvider() ? "global" : "other", meter);
+    if (this.#recordings.size > 0) this.#useProviders();
   }
 
   getConfig(): QuorateInstrumentationConfig {
@@ -121,7 +126,7 @@ export class QuorateInstrumentation {
 
   setConfig(config: QuorateInstrumentationConfig): void {
     this.#config = { enabled: true, ...config };
-    if (this.#recording === undefined) return;
+    if (this.#recordings.size === 0) return;
     this.disable();
     this.enable();
   }
@@ -210,13 +215,18 @@ export class QuorateInstrumentation {
     return addRegistrationProbe(this.#probed.registrations, registration);
   }
 
-  /** Keeps the recording if the meter is the same, so that the requests and waits in flight are still measured. */
+  /** Keeps the recording of a meter that stays, so that the requests and waits in flight are still measured. */
   #useProviders(): void {
-    const meter = this.#meter ?? metrics.getMeter(scopeName, scopeVersion);
-    if (meter !== this.#recording?.meter) {
-      this.#recording?.leave();
+    const meters = this.#meters.size > 0 ? [...this.#meters.values()] : [metrics.getMeter(scopeName, scopeVersion)];
+    for (const [meter, leave] of this.#recordings) {
+      if (meters.includes(meter)) continue;
+      leave();
+      this.#recordings.delete(meter);
+    }
+    for (const meter of meters) {
+      if (this.#recordings.has(meter)) continue;
       const measured = { observed: this.#observed, probed: this.#probed, pathOf: guardedPath(this.#config) };
-      this.#recording = { meter, leave: joinRecording(meter, measured) };
+      this.#recordings.set(meter, joinRecording(meter, measured));
     }
     const { requireParentSpan = false } = this.#config;
     this.#stopSpans?.();

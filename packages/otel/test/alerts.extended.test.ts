@@ -290,6 +290,24 @@ describe.skipIf(promtool === undefined)("with promtool", () => {
       ["is silent for a deleted namespace while no namespace exports", [deleted], [], ["staging"]],
       ["is silent for a deleted namespace while production is healthy", [healthy, deleted], [], []],
       ["fires for a late staging that still exports", [healthy, staging(due, "60x20")], ["staging"], ["staging"]],
+      [
+        "is silent if a series without a chroot continues with one",
+        [production(due, "300x3 stale"), production(`${due}.*"/eu"`, "_x3 300+60x20")],
+        [],
+        [],
+      ],
+      [
+        "is silent if a series has gained a chroot and its process is gone before a run is due",
+        [production(due, "300x3 stale"), production(`${due}.*"/eu"`, "_x3 86400x2 stale")],
+        [],
+        ["production"],
+      ],
+      [
+        "fires for a dead chroot while another series of the path continues",
+        [healthy, production(`${due}.*"/eu"`, "300x4 stale")],
+        ["production"],
+        [],
+      ],
     ])("%s", async ([, inputs, firing, firingWithShippedRule]) => {
       expect(await evaluate(inputs, firingIn(firing), "1m", code)).toBeUndefined();
       expect(await evaluate(inputs, firingIn(firingWithShippedRule))).toBeUndefined();

@@ -1,4 +1,4 @@
-import { type Attributes, createNoopMeter } from "@opentelemetry/api";
+import { type Attributes, createNoopMeter, metrics as globalMetrics } from "@opentelemetry/api";
 import { PrometheusExporter } from "@opentelemetry/exporter-prometheus";
 import { registerInstrumentations } from "@opentelemetry/instrumentation";
 import { MeterProvider } from "@opentelemetry/sdk-metrics";
@@ -38,13 +38,16 @@ function register(config?: QuorateInstrumentationConfig): QuorateInstrumentation
   return instrumentation;
 }
 
-async function series(name: string): Promise<{ readonly attributes: Attributes; readonly value: unknown }[]> {
-  const all = (await reader.collect()).resourceMetrics.scopeMetrics.flatMap(({ metrics }) => metrics);
+async function series(
+  name: string,
+  from = reader,
+): Promise<{ readonly attributes: Attributes; readonly value: unknown }[]> {
+  const all = (await from.collect()).resourceMetrics.scopeMetrics.flatMap(({ metrics }) => metrics);
   return [...(all.find(({ descriptor }) => descriptor.name === `quorate.${name}`)?.dataPoints ?? [])];
 }
 
-async function values(name: string): Promise<unknown[]> {
-  return (await series(name)).map(({ value }) => value);
+async function values(name: string, from = reader): Promise<unknown[]> {
+  return (await series(name, from)).map(({ value }) => value);
 }
 
 async function chroots(name: string): Promise<unknown[]> {
@@ -111,6 +114,39 @@ it("setMeterProvider() keeps a real provider if it is given a no-op one", async 
   instrumentation.enable();
   await new Mutex(await open(), "/lock").run(() => {});
   expect(await values("lease.acquisitions")).toEqual([0, 2]);
+});
+
+describe("a global meter provider", () => {
+  /** As `NodeSDK.start()` does, which creates a provider even if it has only been configured for traces. */
+  function registerGlobally(instrumentation: QuorateInstrumentation): PrometheusExporter {
+    const globalReader = new PrometheusExporter({ preventServerStart: true });
+    globalMetrics.setGlobalMeterProvider(new MeterProvider({ readers: [globalReader] }));
+    onTestFinished(() => globalMetrics.disable());
+    onTestFinished(registerInstrumentations({ instrumentations: [instrumentation] }));
+    return globalReader;
+  }
+
+  it.for(["before", "after"])("that is registered %s another one gets the metrics too", async (order) => {
+    const instrumentation = new QuorateInstrumentation();
+    const registerOwn = () => registerInstrumentations({ instrumentations: [instrumentation], meterProvider });
+    if (order === "after") registerOwn();
+    const globalReader = registerGlobally(instrumentation);
+    if (order === "before") registerOwn();
+    await new Mutex(await open(), "/lock").run(() => {});
+    for (const each of [reader, globalReader]) expect(await values("lease.acquisitions", each)).toEqual([0, 1]);
+
+    instrumentation.disable();
+    for (const each of [reader, globalReader]) expect(await values("client.count", each)).toEqual([]);
+  });
+
+  it("does not keep a later provider from replacing an earlier one", async () => {
+    const instrumentation = register();
+    registerGlobally(instrumentation);
+    const later = new PrometheusExporter({ preventServerStart: true });
+    instrumentation.setMeterProvider(new MeterProvider({ readers: [later] }));
+    await new Mutex(await open(), "/lock").run(() => {});
+    expect([await values("lease.acquisitions"), await values("lease.acquisitions", later)]).toEqual([[0], [0, 1]]);
+  });
 });
 
 describe("quorate.chroot", () => {
