@@ -1,3 +1,4 @@
+import { once } from "node:events";
 import { type Client } from "@quorate/core";
 import { EmbeddedServer } from "@quorate/testing";
 import { beforeEach, expect, test, vi } from "vitest";
@@ -172,6 +173,25 @@ test.each([
   await schedule.trigger();
   await runTriggers(() => Promise.reject(thrown));
   expect(await schedule.history()).toMatchObject([{ outcome: "failed", error }]);
+});
+
+test.each([
+  ["its own error", () => new Error("wrong total"), ["timed out", "failed after its timeout"]],
+  ["its signal's reason", (signal: AbortSignal): unknown => signal.reason, ["timed out"]],
+])("run() logs each failure once if a callback throws %s after runTimeoutMs", async (_, errorOf, expected) => {
+  const log = vi.spyOn(client.logger, "error").mockImplementation(() => {});
+  const timed = new Schedule(client, path, { ...rarely, runTimeoutMs: 20 });
+  const stop = new AbortController();
+  await timed.trigger();
+  await timed.run(
+    async ({ signal }) => {
+      await once(signal, "abort");
+      stop.abort();
+      throw errorOf(signal);
+    },
+    { signal: stop.signal },
+  );
+  expect(log.mock.calls.map(([message]) => message)).toEqual(expected.map((text) => expect.stringContaining(text)));
 });
 
 test.each([
