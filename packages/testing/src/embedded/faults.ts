@@ -39,6 +39,9 @@ export class Failures {
   readonly #armed = new Set<Armed>();
 
   add({ when, error, ...match }: FailureMatch, onTrigger?: () => void): ReplyDrop {
+    if (![undefined, "before", "after"].includes(when)) {
+      throw new EmbeddedServerError(`when must be "before" or "after", got ${describeValue(when)}`);
+    }
     if (error !== undefined && !failureErrors.includes(error)) {
       throw new EmbeddedServerError(`error must be ${failureErrors.join(" or ")}, got ${describeValue(error)}`);
     }

@@ -9,7 +9,7 @@ import { SessionTracker } from "./sessions/session-tracker.ts";
 import { DataTree } from "./tree/data-tree.ts";
 import { findReapable, Reaper } from "./tree/reaper.ts";
 import { type TreeSnapshot, znodesOf } from "./tree/snapshot.ts";
-import type { Transaction } from "./tree/znode.ts";
+import type { Transaction, Znode } from "./tree/znode.ts";
 import type { VersionTraits } from "./version.ts";
 import { Watches } from "./watches/watches.ts";
 
@@ -36,6 +36,8 @@ export class ServerState {
   readonly enforceQuota: boolean;
   readonly #options: ServerStateOptions;
   readonly #reaper: Reaper;
+  /** The data that edited snapshots have replaced, by mzxid and path. A test may load such a snapshot again. */
+  readonly #dataBeforeEdits = new Map<string, Uint8Array | null>();
   #lastZxid = 0n;
   /** Set once the end of a session has broken this server. */
   fatalError: EmbeddedServerError | undefined;
@@ -122,13 +124,20 @@ export class ServerState {
     // Clients cannot connect to a server whose last zxid is lower than one that they have seen.
     if (zxid > this.#lastZxid) this.#lastZxid = zxid;
     this.write((transaction) => {
-      for (const [path, node] of znodes) {
-        const stored = this.tree.nodes.get(path);
-        // Caches ignore a read with an mzxid that they know, so edited data needs a new one.
-        if (stored?.mzxid === node.mzxid && !isSameBytes(stored.data, node.data)) node.mzxid = transaction.zxid;
-      }
+      // Caches ignore a read with an mzxid that they know, so edited data needs a new one.
+      for (const [path, node] of znodes) if (this.#isEdited(path, node)) node.mzxid = transaction.zxid;
       this.tree.replace(znodes);
     });
+  }
+
+  /** Whether this server has had other data under the same mzxid. */
+  #isEdited(path: string, { mzxid, data }: Znode): boolean {
+    const key = `${mzxid}${path}`;
+    const stored = this.tree.nodes.get(path);
+    const original = stored?.mzxid === mzxid ? stored.data : this.#dataBeforeEdits.get(key);
+    if (original === undefined || isSameBytes(original, data)) return false;
+    this.#dataBeforeEdits.set(key, original);
+    return true;
   }
 
   stop(): void {

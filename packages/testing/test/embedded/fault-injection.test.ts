@@ -126,6 +126,10 @@ describe("restart", () => {
 });
 
 describe("failNext", () => {
+  it("throws for an unknown when", () => {
+    expect(() => server.failNext({ when: "afer" as never })).toThrow('when must be "before" or "after", got "afer"');
+  });
+
   it('drops the request with when: "before", and the response with when: "after"', async () => {
     await client.create("/n", "0");
     const before = server.failNext({ op: "setData", path: "/n", when: "before" });
@@ -294,6 +298,16 @@ describe("snapshot and load", () => {
     expect((await client.get("/edited")).stat.mzxid).toBeGreaterThan(same.stat.mzxid);
     expect((await client.get("/edited")).stat.czxid).toBe(edited.stat.czxid);
     expect((await client.get("/same")).stat).toEqual(same.stat);
+  });
+
+  it("load() gives an edited znode a new mzxid again if the same snapshot is loaded twice", async () => {
+    await client.create("/edited", "1");
+    const { stat } = await client.get("/edited");
+    const { zxid, znodes } = server.snapshot();
+    const edited = { zxid, znodes: znodes.map((one) => (one.path === "/edited" ? { ...one, data: btoa("2") } : one)) };
+    server.load(edited);
+    server.load(edited);
+    expect((await client.get("/edited")).stat.mzxid).toBeGreaterThan(stat.mzxid);
   });
 
   it("load() triggers watches for the differences, and keeps only the ephemeral znodes of open sessions", async () => {
