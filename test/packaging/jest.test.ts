@@ -1,4 +1,5 @@
-import { cp } from "node:fs/promises";
+import { cp, readFile } from "node:fs/promises";
+import { join } from "node:path";
 import { expect, inject, test } from "vitest";
 import { provider } from "../support/servers/ensembles.ts";
 import { Consumer } from "./consumer.ts";
@@ -6,8 +7,15 @@ import { Consumer } from "./consumer.ts";
 /** The optional peers that the specs use. */
 const peers = { "@opentelemetry/api": "1.9.1", "dot-properties": "1", "smol-toml": "1", undici: "7.30.2", yaml: "2" };
 
+/** Creates a CommonJS project with every package. */
+function install(devDependencies: Readonly<Record<string, string>>): Promise<Consumer> {
+  const quorate = Object.fromEntries(inject("tarballs").map(({ name, file }) => [name, `file:${file}`]));
+  const dependencies = { ...quorate, ...peers, ...devDependencies };
+  return Consumer.install(dependencies, { npm_config_ignore_scripts: "true" }, "commonjs");
+}
+
 /**
- * Runs the specs in a CommonJS project with every package, and expects all of them to pass.
+ * Runs the specs in a new project, and expects all of them to pass.
  *
  * @param configuration JSON files by name. Each is the one that the tool's own guide gives, and none mentions Quorate.
  */
@@ -16,9 +24,7 @@ async function expectSpecsToPass(
   configuration: Readonly<Record<string, object>>,
   ...args: readonly string[]
 ): Promise<void> {
-  const quorate = Object.fromEntries(inject("tarballs").map(({ name, file }) => [name, `file:${file}`]));
-  const dependencies = { ...quorate, ...peers, ...devDependencies };
-  await using consumer = await Consumer.install(dependencies, { npm_config_ignore_scripts: "true" }, "commonjs");
+  await using consumer = await install(devDependencies);
   for (const [file, content] of Object.entries(configuration)) await consumer.write(file, JSON.stringify(content));
   await cp("test/packaging/jest", consumer.directory, { recursive: true });
 
@@ -57,3 +63,42 @@ test("Jest 30 with ts-jest runs the recipes, the embedded server and simulate()"
     },
     "--testPathIgnorePatterns=node_modules|ensemble.spec",
   ));
+
+/** Creates a project with tests that only the leak check can fail. */
+async function installFailingTests(devDependencies: Readonly<Record<string, string>>): Promise<Consumer> {
+  const consumer = await install(devDependencies);
+  await cp("test/packaging/failing-tests", consumer.directory, { recursive: true });
+  return consumer;
+}
+
+test.for(["29.7.0", "30.5.2"])(
+  "Jest %s fails a test for an untriggered fault or a handler's expect()",
+  async (jest) => {
+    await using consumer = await installFailingTests({ jest });
+    const options = ["--json", "--outputFile=report.json", "--testTimeout=240000", "--cacheDirectory=.cache"];
+    const config = JSON.stringify({ testMatch: ["**/jest.cjs"], moduleFileExtensions: ["js", "cjs", "json"] });
+    const running = consumer.run(process.execPath, "node_modules/jest/bin/jest.js", ...options, `--config=${config}`);
+    await expect(running).rejects.toThrow("2 failed");
+    const report: unknown = JSON.parse(await readFile(join(consumer.directory, "report.json"), "utf8"));
+    const assertionResults = [
+      { title: "a fault triggers", status: "passed" },
+      { title: "a fault never triggers", failureMessages: [expect.stringContaining("faults that never triggered")] },
+      { title: "a handler throws", status: "passed" },
+      { title: "a handler fails an assertion", failureMessages: [expect.stringMatching(/Expected: .*18/)] },
+    ];
+    expect(report).toMatchObject({ testResults: [{ assertionResults }] });
+  },
+);
+
+test("node:test fails a test for an untriggered fault or a handler's assertion", async () => {
+  await using consumer = await installFailingTests({});
+  const report = await consumer.run(process.execPath, "--test", "--test-reporter=tap", "node-test.cjs").catch(String);
+  expect(report.match(/^(not )?ok \d.*/gm)).toEqual([
+    "ok 1 - a fault triggers",
+    "not ok 2 - a fault never triggers",
+    "ok 3 - a handler throws",
+    "not ok 4 - a handler fails an assertion",
+  ]);
+  expect(report).toContain("faults that never triggered");
+  expect(report).toContain("17 !== 18");
+});

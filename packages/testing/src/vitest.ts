@@ -26,7 +26,8 @@ export interface ZooKeeperFixtures {
  * ```
  *
  * A test that leaks a session, a watch or an ephemeral znode fails with LeakError. Those that existed before the test,
- * such as a client opened in `beforeAll`, do not count. Does not work with `test.concurrent`.
+ * such as a client opened in `beforeAll`, do not count. A test also fails if it arms a fault that never triggers, or if
+ * an assertion fails in a callback on a client of `zookeeper.connect()`. Does not work with `test.concurrent`.
  *
  * @param options the options, or a function that is called once per file, for example to use vitest's `inject`
  * @throws EmbeddedServerError if vitest is older than 3.2

@@ -70,6 +70,6 @@ export class Failures {
   }
 
   clear(): void {
-    for (const { drop } of this.#armed) drop.cancel();
+    for (const { drop } of this.#armed) drop.abandon();
   }
 }

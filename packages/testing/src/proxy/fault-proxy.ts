@@ -1,5 +1,6 @@
 import { createServer, type Server, type Socket } from "node:net";
 import { checkOptions, defineOptions, type OptionNames } from "@quorate/core/internal";
+import { announceFault } from "./armed-faults.ts";
 import { ProxiedConnection, type ProxyTarget } from "./proxied-connection.ts";
 import { ReplyDrop, type ReplyMatch } from "./reply-drop.ts";
 import { ProxyCounters, type ProxyStats, Traffic } from "./traffic.ts";
@@ -54,6 +55,8 @@ export class FaultProxy implements AsyncDisposable {
   readonly #connections = new Set<ProxiedConnection>();
   readonly #drops = new Set<ReplyDrop>();
   readonly #counters = new ProxyCounters();
+  /** The proxy's own port, and those of its targets so far. */
+  readonly #ports = new Set<number>();
   #mode: ProxyMode = "pass";
   #delayMs = 0;
   #closing: Promise<void> | undefined;
@@ -65,6 +68,8 @@ export class FaultProxy implements AsyncDisposable {
     this.#options = options;
     this.host = host;
     this.port = port;
+    this.#ports.add(port);
+    if (typeof options.target === "object") this.#ports.add(options.target.port);
     server.on("connection", (client) => this.#accept(client));
   }
 
@@ -124,12 +129,15 @@ export class FaultProxy implements AsyncDisposable {
    * Drops one reply. The proxy forwards the next matching request, discards the server's response, and closes the
    * connection, so the client cannot know whether the request was applied. If the connection ends before the server
    * responds, the fault waits for another matching request. It has no effect on connections that the proxy cannot parse
-   * (TLS).
+   * (TLS). The leak check of the server's TestZooKeeper fails if the fault neither triggers nor is cancelled.
+   *
+   * @throws InvalidArgumentError for an unknown `op`
    */
   dropReply(match: ReplyMatch = {}): ReplyDrop {
     const drop = new ReplyDrop(match);
+    announceFault({ call: "dropReply", match, drop, location: { ports: this.#ports } });
     if (this.#closing !== undefined) {
-      drop.cancel();
+      drop.abandon();
       return drop;
     }
     this.#drops.add(drop);
@@ -146,7 +154,7 @@ export class FaultProxy implements AsyncDisposable {
   close(): Promise<void> {
     this.#closing ??= new Promise((resolve) => {
       this.#server.close(() => resolve());
-      for (const drop of this.#drops) drop.cancel();
+      for (const drop of this.#drops) drop.abandon();
       this.cut();
     });
     return this.#closing;
@@ -166,7 +174,7 @@ export class FaultProxy implements AsyncDisposable {
     const { target, parse, rewrite, dialRetryMs = 0 } = this.#options;
     const traffic = parse === false ? undefined : new Traffic(this.#counters, this.#drops);
     const connection = new ProxiedConnection(client, traffic, {
-      target: () => (typeof target === "function" ? target() : target),
+      target: () => (typeof target === "function" ? this.#resolveTarget(target) : target),
       dialRetryMs,
       rewrite: rewrite?.() ?? ((piece) => piece),
       delayMs: () => this.#delayMs,
@@ -174,6 +182,12 @@ export class FaultProxy implements AsyncDisposable {
       onClosed: (closed) => this.#connections.delete(closed),
     });
     this.#connections.add(connection);
+  }
+
+  async #resolveTarget(resolve: () => ProxyTarget | Promise<ProxyTarget>): Promise<ProxyTarget> {
+    const target = await resolve();
+    this.#ports.add(target.port);
+    return target;
   }
 
   #cutWhere(condition: (connection: ProxiedConnection) => boolean): number {

@@ -154,6 +154,21 @@ describe("failNext", () => {
     expect(await client.children("/inner")).toEqual(["b"]);
   });
 
+  it.each([{}, { mode: "container" }, { ttlMs: 60_000 }] as const)(
+    'matches create(%o) with op: "create"',
+    async (options) => {
+      server.failNext({ op: "create", when: "before" });
+      await client.set("/", "");
+      await expect(client.create("/n", "", options)).rejects.toBeInstanceOf(ConnectionLossError);
+    },
+  );
+
+  it.each([["set"], [["create", "set"]], [[]], ["toString"], [5]])("throws INVALID_ARGUMENT for the op %j", (op) => {
+    expect(() => server.failNext({ op: op as never, when: "before" })).toThrow(
+      expect.objectContaining({ code: "INVALID_ARGUMENT", message: expect.stringContaining('"setData"') }),
+    );
+  });
+
   it("still responds to earlier pipelined requests", async () => {
     await client.create("/n", "0");
     server.failNext({ op: "delete", when: "before" });

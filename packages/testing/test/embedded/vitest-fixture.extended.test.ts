@@ -29,7 +29,7 @@ async function run(shared: object): Promise<readonly Assertion[]> {
   return testResults.flatMap(({ assertionResults }) => assertionResults);
 }
 
-function check(results: readonly Assertion[]): void {
+function check(results: readonly Assertion[], hasServer: boolean): void {
   expect(results.map(({ title, status }) => `${title}: ${status}`)).toEqual([
     "leaks nothing: passed",
     "closes its client within the grace period: passed",
@@ -42,6 +42,10 @@ function check(results: readonly Assertion[]): void {
     "leaks after a test without the check: failed",
     "closes its client in aroundEach(): passed",
     "leaks at the end of aroundEach(): failed",
+    `arms a fault that never triggers: ${hasServer ? "failed" : "passed"}`,
+    "fails expect() in a handler: failed",
+    "fails a custom matcher in a handler: failed",
+    "runs after a failed assertion in a handler: passed",
   ]);
   const [, , session, both, , own] = results.map(({ failureMessages }) => failureMessages.join("\n"));
   expect(session).toMatch(/LeakError: left behind on the server:\nsessions still open: 0x[0-9a-f]+\n/);
@@ -49,17 +53,21 @@ function check(results: readonly Assertion[]): void {
     /sessions still open: 0x[0-9a-f]+\nwatches left: .*\/watched \(0x[0-9a-f]+\)\nephemeral znodes left: .*\/left \(0x/,
   );
   expect(own).toContain("expected 1 to be 2");
+  const [fault, handler, custom] = results.slice(-4).map(({ failureMessages }) => failureMessages.join("\n"));
+  if (hasServer) expect(fault).toContain("LeakError: faults that never triggered:");
+  expect(handler).toContain("expected 17 to be 18");
+  expect(custom).toContain("17 is odd");
 }
 
 it("zookeeperTest() gives each file a server, and fails the tests that leak", async () => {
-  check(await run({}));
+  check(await run({}), true);
 });
 
 it("zookeeperTest({ shared }) gives each file a chroot on a server in another process", async () => {
   await using server = await EmbeddedServer.start();
   const other = await connect(server.connectString);
   await other.create("/elsewhere", "", { mode: "ephemeral" });
-  check(await run({ shared: server.connectString }));
+  check(await run({ shared: server.connectString }), false);
   expect([...(await other.children("/"))].sort()).toEqual(["elsewhere", "zookeeper"]);
   await other.close();
 });

@@ -1,5 +1,5 @@
 import { type Logger, QuorateError } from "@quorate/core";
-import { processLogger } from "@quorate/core/internal";
+import { processLogger, rawLogger } from "@quorate/core/internal";
 
 /** The codes of a wrong call, or of a test's incomplete set-up. */
 const misuse = /^(INVALID_ARGUMENT|ENCODING|TOO_LARGE|NO_(NODE|CHILD.*|INSTANCE)|NODE_EXISTS|NOT_EMPTY|BAD_VERSION)$/;
@@ -8,11 +8,29 @@ const misuse = /^(INVALID_ARGUMENT|ENCODING|TOO_LARGE|NO_(NODE|CHILD.*|INSTANCE)
 const isMisuse = ({ code, op = "" }: QuorateError): boolean =>
   misuse.test(code) || (code.endsWith("_INVALID") && /^(put|set|update|edit)/.test(op));
 
-function print(message: string, { error }: { readonly error?: Error } = {}): void {
+/**
+ * Recognizes the errors of node:assert, Chai, vitest and Jest. It ignores causes, because a schema may reject a value
+ * with node:assert, and a test may store such a value on purpose.
+ */
+function isAssertionError(error: unknown): error is Error {
+  if (typeof error !== "object" || error === null) return false;
+  const { name, constructor: type } = error as Partial<Error>;
+  // vitest throws JestExtendError for the matchers of `expect.extend()`.
+  return name === "AssertionError" || "matcherResult" in error || type?.name === "JestExtendError";
+}
+
+function print(message: string, error: Error | undefined): void {
   const isFault = error instanceof QuorateError ? !isMisuse(error) : error?.name === "AbortError";
   // Not through the console: some suites fail on any console output.
   if (error !== undefined && !isFault) processLogger().error(message, { error });
 }
 
 /** Tests cause faults on purpose, but a callback's own error is usually a bug or a failed assertion. */
-export const callbackLogger: Logger = { debug() {}, info() {}, warn: print, error: print };
+export function callbackLogger(onFailedAssertion: (error: Error) => void): Logger {
+  const log = (message: string, { error }: { readonly error?: Error } = {}): void => {
+    if (isAssertionError(error)) onFailedAssertion(error);
+    print(message, error);
+  };
+  // Any other logger would receive a copy of the error, without Jest's `matcherResult`.
+  return rawLogger({ debug() {}, info() {}, warn: log, error: log });
+}
