@@ -19,7 +19,7 @@ afterEach(async () => {
 test("a create whose reply is dropped has been applied", async () => {
   await using client = await connect(proxy.connectString);
   const path = `${await ownPath(client)}/dropped`;
-  const drop = proxy.dropReply({ op: ["create", "create2"], path });
+  const drop = proxy.dropReply({ op: "create", path });
   await expect(client.create(path, "x")).rejects.toMatchObject({ code: "CONNECTION_LOSS" });
   expect(await drop.settled).toBe("dropped");
   expect(await client.exists(path)).toBeDefined();

@@ -151,7 +151,7 @@ describe("EphemeralNode", () => {
     "keep() in mode %s creates exactly one znode if the response is lost",
     async (mode) => {
       await observer.create(path);
-      const drop = routes.dropReply({ op: ["create", "create2"], path: new RegExp(`^${path}/.`) });
+      const drop = routes.dropReply({ op: "create", path: new RegExp(`^${path}/.`) });
       const node = await EphemeralNode.keep(client, `${path}/node`, "1", { mode });
       await drop.dropped;
       await observer.sync(path);

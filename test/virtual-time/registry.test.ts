@@ -157,7 +157,7 @@ describe("Registration", () => {
     async (serviceType) => {
       await observer.create(basePath);
       await observer.create(`${basePath}/orders`);
-      const drop = routes.dropReply({ op: ["create", "create2"], path: new RegExp(`^${basePath}/orders/.`) });
+      const drop = routes.dropReply({ op: "create", path: new RegExp(`^${basePath}/orders/.`) });
       const registration = await registry.register({ name: "orders", id: "1", port: 1, serviceType });
       await drop.dropped;
       await observer.sync(basePath);

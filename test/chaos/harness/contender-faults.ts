@@ -168,7 +168,7 @@ const faults: Readonly<Record<ContenderFault, (hit: FaultContext) => Promise<boo
 };
 
 const requests: Readonly<Record<DroppedRequest, ReplyMatch>> = {
-  create: { op: ["create", "create2"] },
+  create: { op: "create" },
   delete: { op: "delete" },
   multi: { op: "multi" },
   read: { op: ["getChildren2", "getChildren", "exists", "getData"] },

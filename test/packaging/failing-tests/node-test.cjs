@@ -7,7 +7,13 @@ for (const [title, run] of Object.entries(cases(assert.equal))) {
   void test(title, async (t) => {
     const zookeeper = await TestZooKeeper.open();
     const check = await zookeeper.checkLeaks();
-    t.after(() => check.verify().finally(() => zookeeper.close()));
+    t.after(async () => {
+      try {
+        await check.verify();
+      } finally {
+        await zookeeper.close();
+      }
+    });
     await run(zookeeper);
   });
 }

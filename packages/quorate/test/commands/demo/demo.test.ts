@@ -8,7 +8,7 @@ test.each([
 ] as const)("demo names its root on an external server and leaves no znode there when %s", async (_what, when) => {
   await using server = await EmbeddedServer.start();
   const root = /^\/quorate-demo-/;
-  server.failNext({ op: ["create", "create2"], path: root, when });
+  server.failNext({ op: "create", path: root, when });
   const { status, stderr } = await call(["demo"], server);
   expect(status).toBe(6);
   const [said] = stderr.split("\n");
