@@ -4,6 +4,7 @@ import { simulate, type World } from "@quorate/testing/simulation";
 import { describe, expect, it } from "vitest";
 import type { SimulatedWorld } from "../../../packages/testing/src/simulation/world.ts";
 import { testLogger } from "../../support/logger.ts";
+import { sleep } from "../../support/sleep.ts";
 
 /** A tree at `/c`, 80 ms away. `write` gets the number of earlier writes. */
 async function setUpTree(world: World, write: (writer: Client, index: number) => Promise<unknown>) {
@@ -18,7 +19,7 @@ async function setUpTree(world: World, write: (writer: Client, index: number) =>
   await writer.create("/c/busy", "0");
   let writes = 0;
   const keepBusy = async (durationMs: number, intervalMs = 5): Promise<void> => {
-    for (const end = world.now + durationMs; world.now < end; await world.run(intervalMs)) {
+    for (const end = world.now + durationMs; world.now < end; await sleep(intervalMs)) {
       void write(writer, writes++).catch(() => {});
     }
   };

@@ -76,7 +76,7 @@ describe.each(readers)("%s", (_name, open) => {
 
   test("ends with the last change if an earlier one takes longer to validate", () =>
     withConfig(async ({ client, world }) => {
-      await using config = await open(client, { schema: slowSchema(world, (size) => (size === 2 ? 1_000 : 1)) });
+      await using config = await open(client, { schema: slowSchema((size) => (size === 2 ? 1_000 : 1)) });
       await client.set("/app", '{"size":2}');
       await world.run(100);
       await client.set("/app", '{"size":3}');
@@ -109,7 +109,7 @@ describe.each(readers)("%s", (_name, open) => {
 
   test("ignores a validation that finishes after close()", () =>
     withConfig(async ({ client, world }) => {
-      const config = await open(client, { schema: slowSchema(world, () => 1_000) });
+      const config = await open(client, { schema: slowSchema(() => 1_000) });
       await client.delete("/app");
       await world.run(100);
       await client.create("/app", '{"size":2}');

@@ -2,6 +2,7 @@ import { type Client, connect, digestAcl } from "@quorate/core";
 import { simulate, type World } from "@quorate/testing/simulation";
 import * as z from "zod";
 import { testLogger } from "../../../../test/support/logger.ts";
+import { sleep } from "../../../../test/support/sleep.ts";
 import { ConfigTree, ConfigWatcher } from "../../src/index.ts";
 
 export interface Fixture {
@@ -38,10 +39,10 @@ export async function revokeRead(client: Client, path = "/app"): Promise<void> {
 }
 
 /** A schema that takes `delayMs(size)` of virtual time to accept a value. */
-export function slowSchema(world: World, delayMs: (size: number) => number) {
+export function slowSchema(delayMs: (size: number) => number) {
   const validate = async (input: unknown) => {
     const value = z.object({ size: z.number() }).parse(input);
-    await world.run(delayMs(value.size));
+    await sleep(delayMs(value.size));
     return { value };
   };
   return { "~standard": { version: 1, vendor: "test", validate } } as const;

@@ -7,7 +7,7 @@ import { type Fixture, slowSchema, withConfig } from "./fixture.ts";
 /** Calls `set()` on a watcher whose schema needs 10 seconds for the value that it reads back. */
 async function startSlowSet({ client, world }: Fixture, options: object) {
   let isWritten = false;
-  const schema = slowSchema(world, () => (isWritten ? 10_000 : 1));
+  const schema = slowSchema(() => (isWritten ? 10_000 : 1));
   const observer = await ConfigWatcher.open(client, "/app");
   observer.on("change", () => {
     isWritten = true;

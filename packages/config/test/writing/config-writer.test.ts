@@ -3,6 +3,7 @@ import { simulate, type World } from "@quorate/testing/simulation";
 import { expect, test, vi } from "vitest";
 import * as z from "zod";
 import { beforeNextCommit } from "../../../../test/support/client/before-next-commit.ts";
+import { sleep } from "../../../../test/support/sleep.ts";
 import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import type { SimulatedWorld } from "../../../testing/src/simulation/world.ts";
 import { ConfigWatcher, type SetOptions } from "../../src/index.ts";
@@ -56,11 +57,11 @@ const ops = ["set", "update", "edit", "rollback"] as const;
 const conditionalOps = ["set", "rollback"] as const;
 
 /** Opens a watcher whose schema takes a second for the value 1, once that value is stored. */
-async function openSlowReader({ config, client, world }: Fixture): Promise<ConfigWatcher> {
+async function openSlowReader({ config, client }: Fixture): Promise<ConfigWatcher> {
   await config.set(2);
   const validate = async (value: unknown) => {
-    await world.run(1);
-    if (value === 1 && config.value === 1) await world.run(1_000);
+    await sleep(1);
+    if (value === 1 && config.value === 1) await sleep(1_000);
     return { value };
   };
   const schema = { "~standard": { version: 1, vendor: "test", validate } } as const;
@@ -111,7 +112,7 @@ test.for([
 test("update() keeps its deadline when it reruns a callback that threw on an outdated draft", () =>
   withLaggingFollower({}, async ({ config, operator, world }) => {
     await operator.set(path, "2");
-    const change = (value: unknown) => (value === 1 ? world.run(400).then(fail) : world.run(5_000).then(() => 3));
+    const change = (value: unknown) => (value === 1 ? sleep(400).then(fail) : sleep(5_000).then(() => 3));
     const startedAt = world.now;
     await expect(config.update(change, { timeoutMs: 1_000 })).rejects.toMatchObject({ code: "TIMEOUT" });
     expect(world.now - startedAt).toBeCloseTo(1_000, -2);
