@@ -6,6 +6,7 @@ import { Queue } from "@quorate/sync";
 import { afterEach, beforeEach, expect, inject, test } from "vitest";
 import { Inspection } from "../../packages/inspector/src/inspection/inspection.ts";
 import { Reader } from "../../packages/inspector/test/inspection/support/reader.ts";
+import { call } from "../../packages/quorate/test/support/call.ts";
 import { eventually } from "../support/eventually.ts";
 import type { Proxy } from "../support/network/proxies.ts";
 import { proxyTo } from "../support/network/wire.ts";
@@ -38,6 +39,8 @@ afterEach(async () => {
 
 test("the inspector reports a lock's hand-over, and marks the hold of an ended session as lost", async () => {
   const other = await connect(connectString);
+  // The proof needs this parent, and the servers may remove an empty container at any time.
+  await other.create(`${path}/workers`, null);
   await new Mutex(other, `${path}/lock`, { id: "anna" }).acquire();
   await new Group(other, `${path}/workers`).join("anna");
   const next = new Mutex(working, `${path}/lock`, { id: "boris" }).acquire();
@@ -49,6 +52,18 @@ test("the inspector reports a lock's hand-over, and marks the hold of an ended s
   expect(reader.holds[1]).toMatchObject({ party: { id: "boris" }, fromMs: reader.holds[0]?.toMs });
   await (await next).release();
   await eventually(() => lock() === undefined);
+});
+
+test.each(["released", "forced"])("the inspector claims only that a %s hold's znode was deleted", async (how) => {
+  await new Group(working, `${path}/workers`).join("anna");
+  const lease = await new Mutex(working, `${path}/lock`, { id: "anna" }).acquire();
+  await eventually(() => reader.holds.length === 1);
+  if (how === "released") await lease.release();
+  else
+    expect(await call(["unlock", `${path}/lock`, "--force", "--yes"], { connectString })).toMatchObject({ status: 0 });
+  await eventually(() => reader.holds[0]?.end !== undefined);
+  expect(reader.holds).toMatchObject([{ party: { id: "anna" }, end: "deleted" }]);
+  expect(await working.exists(reader.holds[0]?.party.path ?? "")).toBeUndefined();
 });
 
 test("the inspector catches up after a reconnect and after session expiry", async () => {

@@ -16,8 +16,8 @@ export class HoldHistory {
   /** By id, in the order in which they ended. */
   readonly #ended = new Map<number, HoldRecord>();
   /**
-   * By session: the ids of ended holds that are not known to be released. The sessions of a busy lock reappear too
-   * often for a full scan.
+   * By session: the ids of ended holds that their session is not known to have outlasted. The sessions of a busy lock
+   * reappear too often for a full scan.
    */
   readonly #unconfirmed = new Map<string, Set<number>>();
   /** By path and shard: the retained hold that ended last. */
@@ -47,12 +47,12 @@ export class HoldHistory {
     return hold?.end === "unknown" ? [this.#keep({ ...hold, end: "lost" })] : [];
   }
 
-  /** If a session reappears, it had not ended, so its holds were released. */
+  /** If a session reappears, it had not ended, so a client had deleted the znodes of its holds. */
   #correct(appeared: ReadonlySet<string>): readonly HoldRecord[] {
     return [...appeared]
       .flatMap((session) => [...(this.#unconfirmed.get(session) ?? [])])
       .flatMap((id) => this.#ended.get(id) ?? [])
-      .map((hold) => this.#keep({ ...hold, end: "released" }));
+      .map((hold) => this.#keep({ ...hold, end: "deleted" }));
   }
 
   #applyChange({ item, before }: ItemChange, sessions: Sessions, nowMs: number): readonly HoldRecord[] {
@@ -88,7 +88,7 @@ export class HoldHistory {
 
   #keep(hold: HoldRecord): HoldRecord {
     this.#ended.set(hold.id, hold);
-    if (hold.end === "released") this.#dropUnconfirmed(hold);
+    if (hold.end === "deleted") this.#dropUnconfirmed(hold);
     else this.#addUnconfirmed(hold);
     const [oldest] = this.#ended.values();
     if (this.#ended.size > maxEnded && oldest !== undefined) {

@@ -1,6 +1,6 @@
 import type { CacheChange, CachedNode } from "@quorate/core";
-import { hex, nodeName } from "@quorate/core/internal";
-import type { HoldRecord } from "../view.ts";
+import { hex, nodeName, parentPath } from "@quorate/core/internal";
+import type { HoldRecord, Participant } from "../view.ts";
 
 /** Tracks the sessions that own znodes in the tree. The servers do not notify other clients when a session ends. */
 export class Sessions {
@@ -10,6 +10,8 @@ export class Sessions {
   #lastLongLived = new Map<string, string>();
   /** Sessions that have gone from owning no znode to owning one since the last `settle()`. */
   #appeared = new Set<string>();
+  /** By parent path: the sessions whose znodes were deleted there since the last `settle()`. */
+  #deletedIn = new Map<string, Set<string>>();
 
   get count(): number {
     return this.#owned.size;
@@ -21,16 +23,20 @@ export class Sessions {
 
   /** How the hold of a deleted znode ended, as far as the tree shows. */
   endOf(session: string): NonNullable<HoldRecord["end"]> {
-    return this.#owned.has(session) ? "released" : "unknown";
+    return this.#owned.has(session) ? "deleted" : "unknown";
   }
 
   /**
-   * If the session has no znodes left, the path of another znode that was deleted at the same time. It can prove that
-   * the session has ended: see `TreeModel`. A contender cannot, because recipes delete the contenders of several locks
-   * in one transaction.
+   * If the holder's session has no znodes left, the path of a znode in another directory that was deleted at the same
+   * time. It can prove that the session has ended: see `TreeModel`. A contender cannot, because recipes delete the
+   * contenders of several locks in one transaction.
    */
-  witnessOf(session: string): string | undefined {
-    return this.#owned.has(session) ? undefined : this.#lastLongLived.get(session);
+  witnessOf({ session, path }: Participant): string | undefined {
+    const witness = this.#lastLongLived.get(session);
+    if (witness === undefined || this.#owned.has(session) || parentPath(witness) === parentPath(path)) return undefined;
+    // If other sessions have lost znodes in both directories, their last transaction may be the end of one of those.
+    const isOnlySession = (znode: string): boolean => this.#deletedIn.get(parentPath(znode))?.size === 1;
+    return isOnlySession(path) || isOnlySession(witness) ? witness : undefined;
   }
 
   found(znode: CachedNode): void {
@@ -54,6 +60,7 @@ export class Sessions {
   settle(): void {
     this.#lastLongLived = new Map();
     this.#appeared = new Set();
+    this.#deletedIn = new Map();
   }
 
   #gone(znode: CachedNode): void {
@@ -62,6 +69,8 @@ export class Sessions {
     const count = (this.#owned.get(session) ?? 0) - 1;
     if (count > 0) this.#owned.set(session, count);
     else this.#owned.delete(session);
+    const parent = parentPath(znode.path);
+    this.#deletedIn.set(parent, (this.#deletedIn.get(parent) ?? new Set<string>()).add(session));
     if (!shortLived.test(nodeName(znode.path))) this.#lastLongLived.set(session, znode.path);
   }
 }

@@ -49,7 +49,7 @@ test("a waiter's hold starts when its predecessor's hold ends", () => {
 });
 
 test.each([
-  ["a hold ends as released if its session still has another znode", { "/group/a": 1n }, "released"],
+  ["a hold ends as deleted if its session still has another znode", { "/group/a": 1n }, "deleted"],
   ["a hold ends as unknown if its session has no znodes left", {}, "unknown"],
 ])("%s", (_why, left, end) => {
   const scenario = new Scenario();
@@ -57,13 +57,13 @@ test.each([
   expect(scenario.at(200, { ...left })).toMatchObject([{ end }]);
 });
 
-test("an unknown end changes to released when the session reappears", () => {
+test("an unknown end changes to deleted when the session reappears", () => {
   const scenario = new Scenario();
   scenario.at(100, { [one]: 2n, [reader]: 2n });
   expect(scenario.at(200, {}).map(({ end }) => end)).toEqual(["unknown", "unknown"]);
   expect(scenario.at(300, { "/other/x-lock-0000000009": 2n })).toMatchObject([
-    { end: "released", toMs: 200 },
-    { end: "released", toMs: 200 },
+    { end: "deleted", toMs: 200 },
+    { end: "deleted", toMs: 200 },
     { fromMs: 5 },
   ]);
 });

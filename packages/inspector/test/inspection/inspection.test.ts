@@ -39,28 +39,26 @@ test("updates() reports a lock's holder, its waiters, the hand-over and the fina
   await (await second).release();
   await eventually(() => lock() === undefined);
   const [one, two] = reader.holds;
-  expect(one).toMatchObject({ kind: "lock", path: "/locks/backup", party: { id: "anna" }, end: "released" });
+  expect(one).toMatchObject({ kind: "lock", path: "/locks/backup", party: { id: "anna" }, end: "deleted" });
   expect(two).toMatchObject({ party: { id: "boris" }, fromMs: one?.toMs, end: "unknown" });
   // The session reappears.
   await using _next = await new Mutex(client, "/locks/other").acquire();
-  await eventually(() => reader.holds[1]?.end === "released");
+  await eventually(() => reader.holds[1]?.end === "deleted");
 });
 
-test.each(["dies", "continues in a new session"])(
-  "a hold is marked as lost when its session ends and its process %s",
-  async (how) => {
-    const other = await connect(server.connectString);
-    await new Mutex(other, "/locks/backup", { id: "anna" }).acquire();
-    await new Group(other, "/workers").join("anna");
-    await eventually(() => reader.item("group", "/workers") && reader.holds.length === 1);
-    expect(reader.last).toMatchObject({ sessions: 1, connection: "connected", complete: true });
-    // The client releases nothing, so the server deletes the znodes when the session ends.
-    if (how === "dies") await other.close();
-    else server.expireSession(other.session.id);
-    await eventually(() => expect(reader.holds[0]).toMatchObject({ end: "lost", toMs: expect.any(Number) as number }));
-    await other.close();
-  },
-);
+test.each(["is closed", "expires"])("a hold is marked as lost when its session %s", async (how) => {
+  const other = await connect(server.connectString);
+  await new Mutex(other, "/locks/backup", { id: "anna" }).acquire();
+  // Unlike a recipe's znode, this one is not created again in the next session.
+  await other.create("/workers/anna", null, { mode: "ephemeral", parents: true });
+  await eventually(() => reader.item("group", "/workers") && reader.holds.length === 1);
+  expect(reader.last).toMatchObject({ sessions: 1, connection: "connected", complete: true });
+  // The client releases nothing, so the server deletes the znodes when the session ends.
+  if (how === "is closed") await other.close();
+  else server.expireSession(other.session.id);
+  await eventually(() => expect(reader.holds[0]).toMatchObject({ end: "lost", toMs: expect.any(Number) as number }));
+  await other.close();
+});
 
 test("a hold is not marked as lost after a quick but clean shutdown", async () => {
   const other = await connect(server.connectString);
