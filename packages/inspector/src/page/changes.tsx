@@ -3,7 +3,7 @@ import type { ComponentChildren, JSX } from "preact";
 import { useEffect, useRef } from "preact/hooks";
 import type { Change } from "../view.ts";
 import { isStale } from "./feed.ts";
-import { ConflictError, describeFailedChange, server } from "./server.ts";
+import { ConflictError, describeFailedChange, isOutcomeUnknown, server } from "./server.ts";
 import { allowChanges, chroot } from "./state.ts";
 
 /** A change and the text of its confirmation dialog. */
@@ -22,6 +22,8 @@ export interface Confirmation {
   /** Set if the change cannot be undone. */
   readonly isDestructive?: boolean;
   readonly done?: () => void;
+  /** Checks, after a conflict, whether the state is already the wanted one. If so, it resolves with the text to report. */
+  readonly alreadyMade?: (() => Promise<string | undefined>) | undefined;
   /** Shows the change again for the current state, after a conflict. */
   readonly review?: () => void;
 }
@@ -31,6 +33,14 @@ const confirmation: Signal<Confirmation | undefined> = signal(undefined);
 /** The outcome of the last change, for a while. */
 const notice: Signal<string> = signal("");
 const noticeMs = 8_000;
+
+/** The kinds and paths of the changes whose outcome is unknown. Such a change can be the cause of the next conflict. */
+const uncertain = new Set<string>();
+const ownConflict = "Not applied this time, because the state has changed. Your earlier attempt may have changed it.";
+
+export function showNotice(text: string): void {
+  notice.value = text;
+}
 
 export function confirmChange(about: Confirmation): void {
   notice.value = "";
@@ -71,6 +81,7 @@ export function ChangeButton({ children, ...about }: ButtonProps): JSX.Element |
   const ask = (): void => {
     // By now the button may be gone, or may offer the opposite change.
     if (latest.current?.verb === about.verb) confirmChange({ ...latest.current, review: ask });
+    else showNotice("Nothing to review: the change is already made, or no longer applies.");
   };
   if (!allowChanges.value) return null;
   return (
@@ -100,12 +111,15 @@ export function ChangeNotice(): JSX.Element {
 }
 
 function Dialog({ about }: { readonly about: Confirmation }): JSX.Element {
-  const { title, text, details, verb, change, outcome, isDestructive, done, review } = about;
+  const { title, text, details, verb, change, outcome, isDestructive, done, alreadyMade, review } = about;
+  const target = `${change.do} ${change.path}`;
   const cancel = useRef<HTMLButtonElement>(null);
   const dialog = useRef<HTMLDialogElement>(null);
   const isBusy = useSignal(false);
   const failure = useSignal<Error | undefined>(undefined);
   const isConflict = failure.value instanceof ConflictError;
+  const describe = (error: Error): string =>
+    error instanceof ConflictError && uncertain.has(target) ? ownConflict : describeFailedChange(error);
   useEffect(() => {
     dialog.current?.showModal();
     cancel.current?.focus({ preventScroll: true });
@@ -114,20 +128,33 @@ function Dialog({ about }: { readonly about: Confirmation }): JSX.Element {
     if (confirmation.value === about) confirmation.value = undefined;
   };
 
+  /** Resolves with the text to report. */
+  const send = async (): Promise<string> => {
+    try {
+      const { warning } = await server.change(change);
+      return warning === undefined ? outcome : `${outcome} Warning: ${warning}.`;
+    } catch (error) {
+      if (isOutcomeUnknown(error)) uncertain.add(target);
+      const made = error instanceof ConflictError ? await alreadyMade?.() : undefined;
+      if (made === undefined) throw error;
+      return made;
+    }
+  };
+
   const submit = async (): Promise<void> => {
     isBusy.value = true;
     failure.value = undefined;
     try {
-      const { warning } = await server.change(change);
+      notice.value = await send();
+      uncertain.delete(target);
       dialog.current?.close();
-      notice.value = warning === undefined ? outcome : `${outcome} Warning: ${warning}.`;
       done?.();
     } catch (error) {
       failure.value = error as Error;
       isBusy.value = false;
       cancel.current?.focus();
       // The user may have closed the dialog while the request was in flight.
-      if (dialog.current?.open !== true) notice.value = describeFailedChange(failure.value);
+      if (dialog.current?.open !== true) notice.value = describe(failure.value);
     }
   };
 
@@ -139,7 +166,7 @@ function Dialog({ about }: { readonly about: Confirmation }): JSX.Element {
       {details}
       {failure.value !== undefined && (
         <p class="trouble" role="alert">
-          {describeFailedChange(failure.value)}
+          {describe(failure.value)}
         </p>
       )}
       {isStale.value && (
@@ -156,6 +183,7 @@ function Dialog({ about }: { readonly about: Confirmation }): JSX.Element {
             class="main"
             onClick={() => {
               dialog.current?.close();
+              uncertain.delete(target);
               review?.();
             }}
           >

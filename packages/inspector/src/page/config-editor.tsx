@@ -2,12 +2,14 @@ import { useSignal } from "@preact/signals";
 import type { JSX } from "preact";
 import { useRef } from "preact/hooks";
 import type { ConfigFormat, ConfigVersion } from "../view.ts";
-import { ActionButton, confirmChange } from "./changes.tsx";
+import { ActionButton, confirmChange, showNotice } from "./changes.tsx";
 import { DiffLines } from "./diff-lines.tsx";
+import { closeDraft, type Draft, drafts, editableText } from "./drafts.ts";
 import { escapeText } from "./escape.ts";
-import { isJson, isJsonLine, minify, prettyPrint } from "./json-text.ts";
+import { isJson, isJsonLine, minify } from "./json-text.ts";
 import { linesBetween } from "./line-diff.ts";
 import { server } from "./server.ts";
+import { itemOf } from "./state.ts";
 
 const formatNames: Readonly<Record<ConfigFormat, string>> = {
   json: "JSON",
@@ -19,29 +21,39 @@ const formatNames: Readonly<Record<ConfigFormat, string>> = {
 
 interface EditorProps {
   readonly path: string;
-  readonly newest: ConfigVersion;
-  readonly close: () => void;
+  readonly draft: Draft;
+  /** Undefined while the versions are not loaded. */
+  readonly newest: ConfigVersion | undefined;
   /** Called after the new version has been saved. */
   readonly done: () => void;
 }
 
 /** Edits a configuration. The inspector validates the text before the confirmation opens, and again when it writes. */
-export function ConfigEditor({ path, newest, close, done }: EditorProps): JSX.Element {
-  // Pin the base version, so that the servers reject this edit if another version is written in the meantime.
-  const pinned = useSignal(newest);
-  const base = pinned.value;
+export function ConfigEditor({ path, draft, done, ...loaded }: EditorProps): JSX.Element {
+  const { text, format, keepsHistory, isUnsaved } = draft;
+  const base = draft.base.value;
+  const newest = loaded.newest ?? base;
   const latest = useRef(newest);
   latest.current = newest;
-  // A text area turns every line ending into LF.
-  const before = prettyPrint(base.text).replace(/\r\n?/g, "\n");
-  const text = useSignal(before);
-  const format = useSignal<ConfigFormat | undefined>(undefined);
-  const isKept = useSignal(false);
+  const before = editableText(base);
   const problem = useSignal("");
   const isValidating = useSignal(false);
   const area = useRef<HTMLTextAreaElement>(null);
   const lines = linesBetween(before, text.value, "changes");
   const warning = warningOf(base, format.value);
+
+  const cancel = (): void => {
+    if (!isUnsaved.value || confirm("Discard your unsaved text?")) closeDraft(path);
+  };
+
+  // The editor keeps the text, and its diff then shows what it would overwrite.
+  const review = (): void => {
+    const { version } = latest.current;
+    draft.base.value = latest.current;
+    if (!isStored(path)) showNotice(`Nothing to review: ${path} was deleted or emptied.`);
+    else if (isUnsaved.value) showNotice(`The diff now compares your text with version ${version}.`);
+    else showNotice(`Nothing to review: version ${version} already has this text.`);
+  };
 
   const save = async (): Promise<void> => {
     const typed = text.value;
@@ -60,7 +72,8 @@ export function ConfigEditor({ path, newest, close, done }: EditorProps): JSX.El
     // The user has cancelled, or has typed more.
     if (area.current === null || text.value !== typed) return;
     problem.value = "";
-    const protectSpring = newest.springEntry && !isKept.value;
+    const protectSpring = newest.springEntry && !keepsHistory.value;
+    const written = inLayoutOf(base.text, typed);
     confirmChange({
       title: `Save a new version of ${path}?`,
       text: `These are the changes to version ${base.version}. Every process that watches this configuration applies the change immediately.`,
@@ -74,14 +87,15 @@ export function ConfigEditor({ path, newest, close, done }: EditorProps): JSX.El
         </>
       ),
       verb: "Save",
-      change: { ...change, text: inLayoutOf(base.text, typed), protectSpring },
+      change: { ...change, text: written, protectSpring },
       outcome: `Saved a new version of ${path}.`,
       done: () => {
-        close();
+        // The user may have closed the dialog and typed more while the request was in flight.
+        if (drafts.value.get(path)?.text.value === typed) closeDraft(path);
         done();
       },
-      // The editor keeps the text, and its diff then shows what it would overwrite.
-      review: () => (pinned.value = latest.current),
+      alreadyMade: () => alreadyStored(path, written),
+      review,
     });
   };
 
@@ -130,25 +144,51 @@ export function ConfigEditor({ path, newest, close, done }: EditorProps): JSX.El
       {warning !== undefined && <p class="muted">{warning}</p>}
       {newest.springEntry && (
         <label>
-          <input type="checkbox" checked={isKept.value} onChange={() => (isKept.value = !isKept.value)} /> Keep a
-          history for rollbacks. Spring would read it as properties, and can then fail to start.
+          <input
+            type="checkbox"
+            checked={keepsHistory.value}
+            onChange={() => (keepsHistory.value = !keepsHistory.value)}
+          />{" "}
+          Keep a history for rollbacks. Spring would read it as properties, and can then fail to start.
         </label>
       )}
       {escapeText(text.value) !== text.value && (
         <p class="trouble">The text has control or bidirectional characters, which the editor does not show.</p>
       )}
-      {newest.mzxid !== base.mzxid && <p class="trouble">Version {newest.version} was saved while you were editing.</p>}
+      {!isStored(path) && (
+        <p class="trouble">
+          The configuration was deleted or emptied. Copy your text, or save it once the configuration is back.
+        </p>
+      )}
+      {isStored(path) && newest.mzxid !== base.mzxid && (
+        <p class="trouble">
+          Version {newest.version}{" "}
+          {editableText(newest) === text.value ? "already has this text." : "was saved while you were editing."}
+        </p>
+      )}
       <div class="buttons">
-        <button type="button" onClick={close}>
+        <button type="button" onClick={cancel}>
           Cancel
         </button>
-        <ActionButton type="submit" class="main" disabled={text.value === before}>
+        <ActionButton type="submit" class="main" disabled={!isUnsaved.value || !isStored(path)}>
           Save…
         </ActionButton>
       </div>
       {lines.length > 0 && <DiffLines lines={lines} isTabStop />}
     </form>
   );
+}
+
+function isStored(path: string): boolean {
+  const item = itemOf({ kind: "config", path });
+  return item?.kind === "config" && item.version !== -1;
+}
+
+/** A sentence that reports that the configuration has `text`, or undefined if the page cannot confirm that. */
+export async function alreadyStored(path: string, text: string): Promise<string | undefined> {
+  const [newest] = await server.versions(path).catch(() => []);
+  if (!isStored(path) || newest?.text !== text || newest.truncated === true) return undefined;
+  return `${path} already has this text, as version ${newest.version}. Nothing more was written.`;
 }
 
 function warningOf({ format = "text", missingPackage }: ConfigVersion, chosen?: ConfigFormat): string | undefined {

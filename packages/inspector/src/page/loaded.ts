@@ -8,15 +8,18 @@ export interface Loaded<Value> {
 }
 
 const unavailable = "Not available until the connection is restored.";
+const retryMs = 2_000;
 
 /**
  * Loads a value on mount, and again when `key` changes or an outage ends. The previous value stays until the next one
- * arrives.
+ * arrives. A failed request is retried.
  */
 export function useLoaded<Value>(key: string, load: (signal: AbortSignal) => Promise<Value>): Loaded<Value> {
   const value = useSignal<Value | undefined>(undefined);
   const failure = useSignal<string | undefined>(undefined);
+  const retries = useSignal(0);
   useEffect(() => {
+    let timer: number | undefined;
     // A request can hang during an outage, and browsers allow only a few concurrent connections per site.
     const current = new AbortController();
     load(current.signal).then(
@@ -29,10 +32,14 @@ export function useLoaded<Value>(key: string, load: (signal: AbortSignal) => Pro
         if (current.signal.aborted) return;
         if (!isStale.value) value.value = undefined;
         failure.value = (error as Error).message;
+        if (!isStale.value) timer = setTimeout(() => retries.value++, retryMs);
       },
     );
-    return () => current.abort();
-  }, [key, isStale.value]);
+    return () => {
+      current.abort();
+      clearTimeout(timer);
+    };
+  }, [key, isStale.value, retries.value]);
   return {
     value,
     failure: useComputed(() => (isStale.value && value.value === undefined ? unavailable : failure.value)),

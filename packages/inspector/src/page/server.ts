@@ -16,6 +16,10 @@ class RequestError extends Error {
   }
 }
 
+export function isOutcomeUnknown(error: unknown): boolean {
+  return error instanceof RequestError && error.outcome === "unknown";
+}
+
 /** States the outcome of a change that ended with this error. */
 export function describeFailedChange(error: Error): string {
   if (error instanceof ConflictError) return `Not applied, because the state has changed: ${error.message}`;
@@ -38,6 +42,13 @@ export const server = {
     }),
 };
 
+/** Why the server in front of the inspector denies access to this page, or undefined if it does not. */
+export async function accessDenial(): Promise<string | undefined> {
+  const response = await fetch("./").catch(() => undefined);
+  if (response?.status !== 401 && response?.status !== 403) return undefined;
+  return messageOf(response, await response.text().catch(() => ""));
+}
+
 /** A relative URL, because the page can be mounted at any path. */
 function addressOf(name: string, query: Readonly<Record<string, string>>): string {
   return `${name}?${new URLSearchParams(query)}`;
@@ -46,12 +57,29 @@ function addressOf(name: string, query: Readonly<Record<string, string>>): strin
 async function fetchJson<Body>(address: string, options?: RequestInit): Promise<Body> {
   const response = await fetch(address, options).catch(() => undefined);
   if (response === undefined) throw new RequestError("the inspector is not responding", "unknown");
-  const body = (await response.json().catch(() => undefined)) as Body | Failed | undefined;
+  const text = await response.text().catch(() => "");
+  const body = parseJson(text) as Body | Failed | undefined;
   if (response.ok && body !== undefined) return body as Body;
   const error = (body as Failed | undefined)?.error;
   if (error?.code === "BAD_VERSION") throw new ConflictError(error.message);
-  if (error !== undefined) throw new RequestError(error.message, error.outcome);
+  if (error?.message !== undefined) throw new RequestError(error.message, error.outcome);
   // A proxy may have given up on a request that the inspector has completed.
   const isRejected = response.status >= 400 && response.status < 500;
-  throw new RequestError(`the inspector responded with status ${response.status}`, isRejected ? undefined : "unknown");
+  throw new RequestError(messageOf(response, text), isRejected ? undefined : "unknown");
+}
+
+function parseJson(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+}
+
+/** Describes a response of `quorate ui`, a login or a proxy. Its body is shown if it is one short line without HTML. */
+function messageOf({ ok, status }: Response, body: string): string {
+  const line = body.trim().replace(/\.$/, "");
+  return !ok && /^[^<\n]{1,300}$/.test(line)
+    ? `${line} (status ${status})`
+    : `the inspector responded with status ${status}`;
 }
