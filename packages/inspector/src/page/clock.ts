@@ -11,6 +11,9 @@ export const wallClock: ReadonlySignal<number> = moment;
 /** The time that the page's data describes. It stops during an outage, because a hold may have ended since. */
 export const now: ReadonlySignal<number> = computed(() => stoppedAtMs.value ?? moment.value);
 
+/** Ticks every three seconds, to reload the data that the updates do not contain. */
+export const beat: ReadonlySignal<number> = computed(() => Math.floor(now.value / 3_000));
+
 /** Stops `now` at a time, or restarts it. */
 export function stopClock(atMs: number | undefined): void {
   stoppedAtMs.value = atMs;

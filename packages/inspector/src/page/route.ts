@@ -73,6 +73,15 @@ export const linkedRow: ReadonlySignal<string> = computed(() => `${query.value.g
 /** The search text of the current view. */
 export const search: Parameter = parameter("q");
 
+const filteredViews: readonly View[] = ["now", "time"];
+
+/** A link to a view. "Now" and "Over time" share their filter. */
+export function linkToView(view: View): string {
+  const q = search.text.value;
+  const isShared = q !== "" && filteredViews.includes(view) && filteredViews.includes(route.value.view);
+  return isShared ? `${linkTo(view)}?${new URLSearchParams({ q })}` : linkTo(view);
+}
+
 addEventListener("hashchange", () => {
   batch(() => {
     route.value = current();

@@ -1,17 +1,15 @@
-import { computed, useSignal } from "@preact/signals";
+import { useSignal } from "@preact/signals";
 import type { JSX } from "preact";
+import { useRef } from "preact/hooks";
 import type { TreePage, ZnodeView } from "../view.ts";
-import { now } from "./clock.ts";
+import { beat } from "./clock.ts";
 import { counted, formatBytes } from "./format.ts";
 import { prettyPrint } from "./json-text.ts";
-import { useLoaded } from "./loaded.ts";
+import { type Loaded, useLoaded } from "./loaded.ts";
 import { PathLink, SearchField, Time } from "./parts.tsx";
 import { linkTo, route, search } from "./route.ts";
 import { server } from "./server.ts";
 import { root } from "./state.ts";
-
-/** Ticks every three seconds to reload the visible data. */
-const beat = computed(() => Math.floor(now.value / 3_000));
 
 /** Shows one znode: its breadcrumbs, children and data. */
 export function Tree(): JSX.Element {
@@ -22,7 +20,7 @@ export function Tree(): JSX.Element {
         <Crumbs path={path} />
       </h1>
       <div class="tools">
-        <SearchField label="Search znodes by name" />
+        <SearchField label="Search znodes by name or path" />
       </div>
       {search.text.value.trim() === "" ? (
         <div class="halves">
@@ -64,23 +62,43 @@ function Crumbs({ path }: { readonly path: string }): JSX.Element {
   );
 }
 
+/** Like `useLoaded()`, but also reloads at each beat. A beat does not abort a slow request, which would never finish. */
+function useRefreshed<Value>(key: string, load: (signal: AbortSignal) => Promise<Value>): Loaded<Value> {
+  const isLoading = useRef(false);
+  const loadedAt = useRef(beat.value);
+  if (!isLoading.current) loadedAt.current = beat.value;
+  return useLoaded(`${key} ${loadedAt.current}`, async (signal) => {
+    isLoading.current = true;
+    try {
+      return await load(signal);
+    } finally {
+      if (!signal.aborted) isLoading.current = false;
+    }
+  });
+}
+
+/** Always starts at the first page, because each created or deleted child moves the boundaries of the later pages. */
+async function loadPages(path: string, count: number, signal: AbortSignal): Promise<readonly TreePage[]> {
+  const pages: TreePage[] = [];
+  let after: string | undefined;
+  do {
+    const page = await server.tree(path, after);
+    pages.push(page);
+    after = page.next;
+  } while (after !== undefined && pages.length < count && !signal.aborted);
+  return pages;
+}
+
 function Children({ path }: { readonly path: string }): JSX.Element {
-  const further = useSignal<readonly TreePage[]>([]);
-  // Stop refreshing once more pages are loaded, because they continue from the first page as it was.
-  const isLive = further.value.length === 0;
-  const { value: first, failure } = useLoaded(isLive ? `${path} ${beat.value}` : path, () => server.tree(path));
-  const pages = first.value === undefined ? [] : [first.value, ...further.value];
-  const next = pages.at(-1)?.next;
+  const count = useSignal(1);
+  const { value, failure } = useRefreshed(`${path} ${count.value}`, (signal) => loadPages(path, count.value, signal));
+  const pages = value.value ?? [];
   const children = pages.flatMap((page) => page.children);
-  const more = async (): Promise<void> => {
-    const page = await server.tree(path, next);
-    further.value = [...further.value, page];
-  };
   return (
     <section aria-labelledby="children-title">
       <h2 id="children-title">Children</h2>
-      {failure.value !== undefined && <p class="trouble">{failure.value}</p>}
-      {first.value !== undefined && children.length === 0 && <p class="muted">No children.</p>}
+      {failure.value !== undefined && <p class="trouble pinned">{failure.value}</p>}
+      {pages.length > 0 && children.length === 0 && <p class="muted">No children.</p>}
       <ul class="rows children">
         {children.map(({ name, children: below, bytes }) => (
           <li key={name}>
@@ -93,8 +111,8 @@ function Children({ path }: { readonly path: string }): JSX.Element {
           </li>
         ))}
       </ul>
-      {next !== undefined && (
-        <button type="button" class="more" onClick={() => void more()}>
+      {pages.at(-1)?.next !== undefined && (
+        <button type="button" class="more" onClick={() => (count.value = pages.length + 1)}>
           Show more
         </button>
       )}
@@ -103,7 +121,7 @@ function Children({ path }: { readonly path: string }): JSX.Element {
 }
 
 function Znode({ path }: { readonly path: string }): JSX.Element {
-  const { value, failure } = useLoaded(`${path} ${beat.value}`, (signal) => server.znode(path, signal));
+  const { value, failure } = useRefreshed(path, (signal) => server.znode(path, signal));
   const znode = value.value;
   return (
     <section class="znode" aria-labelledby="znode-title">
@@ -177,13 +195,13 @@ function Facts({ znode }: { readonly znode: ZnodeView }): JSX.Element {
 }
 
 function Found({ text }: { readonly text: string }): JSX.Element {
-  const { value, failure } = useLoaded(text, () => server.search(text));
+  const { value, failure } = useRefreshed(text, async () => ({ text, ...(await server.search(text)) }));
   const result = value.value;
   return (
     <section aria-labelledby="found-title" aria-live="polite">
       <h2 id="found-title">Results</h2>
-      {failure.value !== undefined && <p class="trouble">{failure.value}</p>}
-      {result?.paths.length === 0 && <p class="muted">No znode has “{text}” in its name.</p>}
+      {failure.value !== undefined && <p class="trouble pinned">{failure.value}</p>}
+      {result?.paths.length === 0 && <p class="muted">No znode matches “{result.text}”.</p>}
       <ul class="rows children">
         {result?.paths.map((path) => (
           <li key={path}>

@@ -46,6 +46,12 @@ test("search() ignores case and returns paths in tree order", async () => {
   await eventually(async () => expect(await inspection.search("orders")).toEqual({ paths: found, more: false }));
 });
 
+test("search() returns the znode with the given path first, and not its descendants", async () => {
+  for (const path of ["/a/zone/eu", "/zone/eu/child"]) await client.create(path, "", { parents: true });
+  await eventually(async () => (await inspection.search("/zone/eu/child")).paths.length === 1);
+  expect((await inspection.search("/zone/eu")).paths).toEqual(["/zone/eu", "/a/zone/eu"]);
+});
+
 test("znode() detects JSON, text, numbers, binary data and gzip", async () => {
   expect(await viewOf('{"a": 1}')).toMatchObject({ type: "json", text: '{"a": 1}', bytes: 8, version: 0 });
   expect(await viewOf("Grüße")).toMatchObject({ type: "text", text: "Grüße" });

@@ -2,6 +2,9 @@ import { afterAll, expect, test, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
 import type { QueueItem } from "../../src/view.ts";
 
+// The clock would start a timer that reads the document.
+vi.mock("../../src/page/clock.ts", () => ({ beat: { value: 0 } }));
+
 const fetched = vi.fn<typeof fetch>();
 const browser = { location: { hash: "" }, history: { pushState() {}, replaceState() {} }, addEventListener() {} };
 for (const [name, value] of Object.entries({ ...browser, fetch: fetched })) vi.stubGlobal(name, value);

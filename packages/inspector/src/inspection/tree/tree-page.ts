@@ -25,9 +25,13 @@ export function treePage(tree: ZnodeTree, path: string, after: string | undefine
   return { path, children, ...(names.length > pageSize && last !== undefined && { next: last }) };
 }
 
-/** The first 200 paths whose last component contains `text`, ignoring case, or that are queue items with this job id. */
+/**
+ * The first 200 paths that contain `text`, ignoring case, or that are queue items with this job id. The match must end
+ * in the znode's own name, or a search would list every descendant too. The znode whose path is `text` comes first.
+ */
 export function search(znodes: Iterable<readonly [string, CachedNode]>, text: string): SearchResult {
-  const wanted = text.toLowerCase();
+  const exact = text.replace(/(?<=.)\/$/, "");
+  const wanted = exact.toLowerCase();
   const found: string[] = [];
   const isJobId = jobIdIn(wanted) === wanted;
   for (const [path, { stat }] of znodes) {
@@ -35,11 +39,20 @@ export function search(znodes: Iterable<readonly [string, CachedNode]>, text: st
     if (path.length > maxNameLength || name === "") continue;
     // The name of an item of an earlier release does not contain its job id.
     const item = isJobId ? parseItemName(name) : undefined;
-    if (name.toLowerCase().includes(wanted) || (item !== undefined && jobIdOf(item, stat) === wanted)) found.push(path);
+    if (matchesPath(path.toLowerCase(), wanted) || (item !== undefined && jobIdOf(item, stat) === wanted))
+      found.push(path);
   }
-  const inOrder = found.map((path) => path.replaceAll("/", "\0")).sort();
+  const inOrder = found
+    .map((path) => path.replaceAll("/", "\0"))
+    .sort()
+    .map((path) => path.replaceAll("\0", "/"));
   return {
-    paths: inOrder.slice(0, maxFound).map((path) => path.replaceAll("\0", "/")),
+    paths: inOrder.sort((a, b) => Number(b === exact) - Number(a === exact)).slice(0, maxFound),
     more: found.length > maxFound,
   };
+}
+
+function matchesPath(path: string, wanted: string): boolean {
+  const start = path.lastIndexOf(wanted);
+  return start >= 0 && start + wanted.length > path.lastIndexOf("/") + 1;
 }

@@ -1,10 +1,11 @@
-import { useSignal } from "@preact/signals";
+import { computed, useSignal } from "@preact/signals";
 import type { JSX } from "preact";
 import type { Item, Participant } from "../../view.ts";
-import { inOrder } from "../format.ts";
+import { counted, inOrder } from "../format.ts";
 import { Fold, Name } from "../parts.tsx";
 import { linkTo } from "../route.ts";
 import { inspector, kinds, presentOf } from "../state.ts";
+import { isFiltered, isHiddenAsHealthy, matches } from "./filter.ts";
 
 /** A session's role in one item. */
 interface SessionRole {
@@ -16,13 +17,28 @@ interface SessionRole {
 /** The maximum number of items in a row. */
 const maxInRow = 12;
 
+/** The owner of a persistent znode, such as a static service instance. */
+const noSession = "0x0";
+
+function roleMatches({ item, participant }: SessionRole): boolean {
+  return !isHiddenAsHealthy(item) && matches([item.path, participant]);
+}
+
+/** The roles of each session that the filter selects. */
+const sessions = computed(() => {
+  const roles = kinds.flatMap((kind) => presentOf(kind).value.flatMap(rolesOf));
+  return [...Map.groupBy(roles, ({ participant }) => participant.session).values()].filter((own) =>
+    own.some(roleMatches),
+  );
+});
+
 /** Lists each session with everything that it holds or waits for. */
 export function Sessions(): JSX.Element | null {
   const isOpen = useSignal(false);
-  const count = inspector.value?.sessions ?? 0;
+  const count = sessions.value.length;
   if (count === 0) return null;
   return (
-    <details class="sessions" onToggle={({ currentTarget }) => (isOpen.value = currentTarget.open)}>
+    <details class="sessions" open={isOpen.value} onToggle={({ currentTarget }) => (isOpen.value = currentTarget.open)}>
       <summary>
         <h2>
           Sessions <span class="muted">{count}</span>
@@ -33,12 +49,21 @@ export function Sessions(): JSX.Element | null {
   );
 }
 
-/** Depends on every item, so it is rendered only while the section is open. */
+/** Changes with every item, so it is rendered only while the section is open. */
 function SessionList(): JSX.Element {
-  const roles = kinds.flatMap((kind) => presentOf(kind).value.flatMap(rolesOf));
-  const bySession = Map.groupBy(roles, ({ participant }) => participant.session);
-  const all = [...bySession.values()].sort(([a], [b]) => inOrder(a?.participant.id ?? "", b?.participant.id ?? ""));
-  return <Fold all={all} row={(own) => <SessionRow key={own[0]?.participant.session} roles={own} />} />;
+  const all = sessions.value.toSorted(([a], [b]) => inOrder(a?.participant.id ?? "", b?.participant.id ?? ""));
+  const others = isFiltered.value ? 0 : (inspector.value?.sessions ?? 0) - all.length;
+  return (
+    <>
+      <Fold all={all} row={(own) => <SessionRow key={own[0]?.participant.session} roles={matchesFirst(own)} />} />
+      {others > 0 && <p class="muted">Not listed: {counted(others, "other session")} with ephemeral znodes.</p>}
+    </>
+  );
+}
+
+/** A row shows only its first roles, and must show what the filter has found. */
+function matchesFirst(roles: readonly SessionRole[]): readonly SessionRole[] {
+  return [...roles.filter(roleMatches), ...roles.filter((role) => !roleMatches(role))];
 }
 
 function SessionRow({ roles }: { readonly roles: readonly SessionRole[] }): JSX.Element {
@@ -68,7 +93,7 @@ function SessionRow({ roles }: { readonly roles: readonly SessionRole[] }): JSX.
 
 function rolesOf(item: Item): readonly SessionRole[] {
   const [holding, waiting] = participantsOf(item).map((participants) =>
-    participants.filter(({ unreadable }) => unreadable !== true),
+    participants.filter(({ unreadable, session }) => unreadable !== true && session !== noSession),
   );
   return [
     ...(holding ?? []).map((participant) => ({ item, participant, as: "holds" }) as const),
