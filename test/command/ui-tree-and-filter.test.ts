@@ -171,7 +171,14 @@ describe.skipIf(!hasChromium)("quorate ui", () => {
       await using _billing = await new Mutex(anna, `${path}/locks/billing`, { id: "anna" }).acquire();
       await using _backup = await new Mutex(boris, `${path}/locks/backup`, { id: "boris" }).acquire();
       await client.create(`${path}/not-a-recipe`, "", { mode: "ephemeral" });
-      const instance = { name: "api", id: "static", address: "10.0.0.1", port: 80, serviceType: "STATIC" };
+      const instance = {
+        name: "api",
+        id: "static",
+        address: "10.0.0.1",
+        port: 80,
+        serviceType: "STATIC",
+        registrationTimeUTC: 1,
+      };
       await client.create(`${path}/services/api/static`, JSON.stringify(instance), { parents: true });
       await visit("#now");
       await page.locator("#service").waitFor();
