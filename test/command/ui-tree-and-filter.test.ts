@@ -1,3 +1,4 @@
+import { ConfigWatcher } from "@quorate/config";
 import { type Client, connect } from "@quorate/core";
 import { Mutex } from "@quorate/lock";
 import { Queue } from "@quorate/sync";
@@ -120,7 +121,7 @@ describe.skipIf(!hasChromium)("quorate ui", () => {
 
     test("shows the results of a search that takes longer than the refresh interval", async () => {
       await client.create(`${path}/slow`);
-      await page.route(/\/search\?/, (route) => void setTimeout(() => route.continue().catch(() => {}), 4_500));
+      await page.route(/\/search\?/, (route) => void setTimeout(() => void route.continue().catch(() => {}), 4_500));
       await visit("#tree?q=slow");
       await expectTexts(listed(), [`${path}/slow`]);
     });
@@ -170,7 +171,8 @@ describe.skipIf(!hasChromium)("quorate ui", () => {
       await using boris = await connect(connectString);
       await using _billing = await new Mutex(anna, `${path}/locks/billing`, { id: "anna" }).acquire();
       await using _backup = await new Mutex(boris, `${path}/locks/backup`, { id: "boris" }).acquire();
-      await client.create(`${path}/not-a-recipe`, "", { mode: "ephemeral" });
+      // A report is an ephemeral znode, but its watcher holds nothing.
+      await using _config = await ConfigWatcher.open(client, `${path}/config/app`, { default: {}, report: true });
       const instance = {
         name: "api",
         id: "static",
