@@ -73,12 +73,14 @@ test("edit-config with dryRun writes nothing", async () => {
   expect(await textAt(path)).toBe("a: 1");
 });
 
-test("roll-back-config rejects a version that does not parse", async () => {
+test("roll-back-config validates a version only against a format that the caller names", async () => {
   const path = await stored("a: [");
   await inspection.change({ do: "edit-config", path, text: "a: 1", version: 0 });
   const change = { do: "roll-back-config", path, version: 0 } as const;
-  await expect(inspection.change(change)).rejects.toMatchObject({ code: "CHANGE_REFUSED" });
+  await expect(inspection.change({ ...change, format: "yaml" })).rejects.toMatchObject({ code: "CHANGE_REFUSED" });
   expect(await textAt(path)).toBe("a: 1");
+  await inspection.change(change);
+  expect(await textAt(path)).toBe("a: [");
 });
 
 test("configVersions() reports authors and a missing parser, and edit-config still writes", async () => {

@@ -121,26 +121,41 @@ describe("format detection", () => {
     expect(await config("set", path, "--file", json, "--format", "json")).toMatchObject({ status: 0 });
   });
 
-  test("config set and rollback change the format only with --format", async () => {
+  test("config set changes the format only with --format, and config rollback needs none", async () => {
     const path = await stored('{"a": 1}');
     const yaml = await file("app.yaml", "a: 2\n");
     const rejected = { status: 2, stderr: expect.stringMatching(/is yaml, but the configuration is json.*--format/) };
     expect(await config("set", path, "--file", yaml)).toMatchObject(rejected);
     expect(await config("set", path, "--file", yaml, "--format", "yaml")).toMatchObject({ status: 0 });
-    expect(await config("rollback", path, "0")).toMatchObject({
-      status: 0,
-      stderr: expect.stringContaining("was yaml and becomes json"),
-    });
-    expect(await config("rollback", path, "1")).toMatchObject(rejected);
-    expect(await textOf(path)).toBe('{"a": 1}');
+    for (const [version, text] of ['{"a": 1}', "a: 2\n"].entries()) {
+      expect(await config("rollback", path, String(version))).toMatchObject({ status: 0, stderr: "" });
+      expect(await textOf(path)).toBe(text);
+    }
   });
 
-  test("config rollback repairs a broken document, and does not restore one", async () => {
+  test("config rollback repairs a broken document, and restores one unless --format rejects it", async () => {
     const path = await stored("a: 1");
     await config("set", path, "{oops", "--format", "text");
     expect(await config("rollback", path, "0")).toMatchObject({ status: 0 });
-    expect(await config("rollback", path, "1")).toMatchObject({ status: 2 });
+    expect(await config("rollback", path, "1", "--format", "json")).toMatchObject({ status: 2 });
     expect(await textOf(path)).toBe("a: 1");
+    expect(await config("rollback", path, "1")).toMatchObject({ status: 0 });
+    expect(await textOf(path)).toBe("{oops");
+  });
+
+  test.each([
+    ["app.yaml", "pool: 1", "pool = 99", 2],
+    ["app.yaml", "pool: 1", "pool = {size: 1}", 2],
+    ["app.yaml", "pool: 1", "pool:99", 2],
+    ["app.yaml", "pool: 1", "pool size: 99", 0],
+    ["app.yaml", "pool: 1", "{pool: 99}", 0],
+    ["app.yaml", "10", "20", 0],
+    ["app.properties", "pool=1", "pool:\n  size: 99", 2],
+    ["app.properties", "pool=1", "pool: 99", 0],
+  ])("config set of %s from %j to %j exits with status %i", async (name, before, text, status) => {
+    const path = await stored(before, name);
+    expect(await config("set", path, text)).toMatchObject({ status });
+    expect(await textOf(path)).toBe(status === 0 ? text : before);
   });
 });
 

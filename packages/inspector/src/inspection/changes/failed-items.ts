@@ -5,7 +5,7 @@ import { type FailedItems, parseItemName, Queue } from "@quorate/sync";
 import { deadLettersIn } from "../layouts/dead-letters.ts";
 import type { ZnodeTree } from "../layouts/layout.ts";
 import { ChangeRefusedError, PartialChangeError } from "./change-refused-error.ts";
-import { conflict } from "./conflict.ts";
+import { conflict, itemGone } from "./conflict.ts";
 
 /** A retry reads the item's payload, which may have 1 MB. */
 const concurrentItems = 32;
@@ -37,7 +37,7 @@ export async function discardOne(context: QueueContext, path: string, id: string
   if (stat !== undefined && hex(stat.czxid) !== czxid) throw conflict(op, path, "another item has its name by now");
   // Also validates the id.
   await deadLettersOf(client, path).delete(id, options);
-  if (!isListed) throw conflict(op, path, "the item was already retried or discarded");
+  if (!isListed) throw conflict(op, path, itemGone);
 }
 
 /** @throws ChangeRefusedError after the other items were retried, if an item's key is taken */
@@ -85,7 +85,8 @@ async function select(
     for (const name of names) if (!cached.has(name) && parseItemName(name) !== undefined) items.push(name);
   }
   if (count === undefined || items.length === count) return items;
-  throw conflict(op, path, `the queue has ${items.length} of the ${count} failed items that were shown`);
+  const reason = items.length < count ? "; the others were already retried or discarded" : "";
+  throw conflict(op, path, `the queue has ${items.length} of the ${count} failed items that were shown${reason}`);
 }
 
 /** Asks the servers, because the cache may lag. */
