@@ -1,6 +1,7 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Client } from "@quorate/core";
 import { checkObject } from "@quorate/core/internal";
+import { commandOptions } from "./command-line.ts";
 import { PageServer } from "./http/page-server.ts";
 import { Inspection, type InspectionOptions } from "./inspection/inspection.ts";
 
@@ -42,9 +43,9 @@ export interface InspectorOptions extends InspectionOptions {
  */
 export async function createInspector(client: Client, options: InspectorOptions = {}): Promise<Inspector> {
   checkObject(options, { op: "createInspector" });
-  const { authorOf, ...others } = options;
+  const { authorOf, [commandOptions]: words, ...others }: InspectorOptions & { [commandOptions]?: string[] } = options;
   const inspection = await Inspection.open(client, others);
-  const server = new PageServer(inspection, options.allowChanges === true, authorOf);
+  const server = new PageServer(inspection, options.allowChanges === true, authorOf, words);
   const close = async (): Promise<void> => {
     server.close();
     await inspection.close();

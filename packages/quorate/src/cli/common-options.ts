@@ -6,6 +6,20 @@ const defaultServers = "127.0.0.1:2181";
 /** The options shared by all commands that connect to a server. They are also accepted before the command name. */
 export const commonOptions: readonly Option[] = addConnectionOptions(addOutputOptions(new Command())).options;
 
+/** The options on this command's line, without durations, as words for another command. */
+export function givenOptions(command: Command, options: readonly Option[] = commonOptions): string[] {
+  return options.flatMap((option) => {
+    const value: unknown = command.getOptionValue(option.attributeName());
+    if (command.getOptionValueSource(option.attributeName()) !== "cli" || typeof value === "number") return [];
+    return [`--${option.name()}`, ...(typeof value === "string" ? [value] : [])];
+  });
+}
+
+/** The words that give another command the servers and the identity of this one. */
+export function givenConnectionOptions(command: Command): string[] {
+  return givenOptions(command, addConnectionOptions(new Command()).options);
+}
+
 /** Returns the index of the command name, or `words.length` if there is none. */
 export function commandNameIndex(words: readonly string[]): number {
   let at = 0;

@@ -1,11 +1,12 @@
 import { joinPath } from "@quorate/core/internal";
 import { parseItemName } from "@quorate/sync";
+import { shownCommand } from "../../command-line.ts";
 import type { QueueItem } from "../../view.ts";
 import { foreignQueuePathOf } from "../layouts/foreign-queue.ts";
 import { type Condition, counted, type DiagnosisContext, lastDeletion } from "./condition.ts";
 import { deletionsIn } from "./timeline.ts";
 
-export function failedItems({ failedCount }: QueueItem): Condition[] {
+export function failedItems({ path, failedCount }: QueueItem): Condition[] {
   if (failedCount === 0) return [];
   return [
     {
@@ -13,7 +14,7 @@ export function failedItems({ failedCount }: QueueItem): Condition[] {
       count: failedCount,
       summary: `${failedCount} failed`,
       message: counted(failedCount, "failed item"),
-      advice: "Read the reasons with 'quorate queue list', then retry or discard the items.",
+      advice: `Read the reasons with ${shownCommand(["queue", "list", path])}, then retry or discard the items.`,
     },
   ];
 }
@@ -24,7 +25,9 @@ export function unknownZnodes({ path }: QueueItem, { tree }: DiagnosisContext): 
   const count = names.length;
   if (count === 0) return [];
   const message = `${counted(count, "znode")} that no consumer takes, such as items/${names[0]?.slice(0, 100)}`;
-  const advice = "Add each job again with 'quorate queue put', then delete its znode.";
+  const znode = joinPath(path, `items/${names[0]}`);
+  const [put, remove] = [shownCommand(["get", znode], ["queue", "put", path]), shownCommand(["delete", znode])];
+  const advice = `Add each job again, as with ${put}. If that succeeds, delete its znode with ${remove}.`;
   return [{ code: "queue-unknown-znodes", count, summary: `${count} undeliverable`, message, advice }];
 }
 
@@ -54,7 +57,7 @@ export function stalledQueue({ path, claimed, more = 0 }: QueueItem, context: Di
     isFailing || isRetrying || (isConsumed && recentRetriesMs.length > 0)
       ? [`${waiting}, ${retriesMs.length} retried and none finished`, advices.failing]
       : isConsumed
-        ? [`${waiting}, ${claimed.length + more} claimed and none finished`, advices.stuck]
+        ? [`${waiting}, ${claimed.length + more} claimed and none finished`, advices.stuck(path)]
         : [`${waiting} and no consumer`, advices.noConsumer];
   return [
     {
@@ -73,7 +76,8 @@ export function stalledQueue({ path, claimed, more = 0 }: QueueItem, context: Di
 
 const advices = {
   failing: "Check that consumers are running, and read their logs: jobs throw or time out.",
-  stuck: "Check whether the consumers are stuck. 'quorate queue list' shows the claimed items.",
+  stuck: (path: string): string =>
+    `Check whether the consumers are stuck. ${shownCommand(["queue", "list", path])} shows the claimed items.`,
   noConsumer: "Start a consumer. If one is running, check its log and its permissions.",
 };
 

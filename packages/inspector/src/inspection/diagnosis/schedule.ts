@@ -1,5 +1,6 @@
 import { joinPath } from "@quorate/core/internal";
 import { decodeSchedule, firstPendingRun } from "@quorate/schedule";
+import { shownCommand } from "../../command-line.ts";
 import type { ScheduleItem } from "../../view.ts";
 import { memoize } from "../layouts/memoize.ts";
 import type { Condition, DiagnosisContext } from "./condition.ts";
@@ -9,19 +10,21 @@ const maxCronLength = 200;
 
 const pendingMsOf = memoize(({ data }) => firstPendingRun(data)?.getTime());
 
-export function failedRun({ past }: ScheduleItem): Condition[] {
+export function failedRun({ path, past, external }: ScheduleItem): Condition[] {
   const ended = past.filter(({ outcome }) => outcome !== "running" && outcome !== "skipped");
   const [last] = ended;
   if (last?.outcome !== "failed" && last?.outcome !== "interrupted") return [];
   const isInterrupted = last.outcome === "interrupted";
   const lastSuccess = ended.findIndex(({ outcome }) => outcome !== "failed" && outcome !== "interrupted");
+  // A node-cron task cannot be triggered.
+  const trigger = ` After a fix, ${shownCommand(["schedule", "trigger", path])} starts a run.`;
   return [
     {
       code: "schedule-run-failed",
       count: lastSuccess === -1 ? ended.length : lastSuccess,
       summary: "last run failed",
       message: `last run ${isInterrupted ? "was interrupted" : "failed"} on ${last.by}`,
-      advice: "Read the history with 'quorate schedule'. After a fix, 'quorate schedule trigger' starts a run.",
+      advice: `Read the history with ${shownCommand(["schedule", path])}.${external === true ? "" : trigger}`,
       // A run that ends during a scan looks interrupted.
       ...(isInterrupted && { fingerprint: String(last.atMs) }),
     },

@@ -1,11 +1,12 @@
 import type { JSX } from "preact";
+import { withOptions } from "../../command-line.ts";
 import type { Item, Problem } from "../../view.ts";
 import { now } from "../clock.ts";
 import { escapeLine } from "../escape.ts";
 import { duration } from "../format.ts";
 import { Fold } from "../parts.tsx";
 import { linkToRow } from "../route.ts";
-import { allowChanges, itemOf, problems } from "../state.ts";
+import { allowChanges, commandOptions, itemOf, problems } from "../state.ts";
 import { problemMatches } from "./filter.ts";
 import { showLinkedRow } from "./linked-row.ts";
 import { problemsOf } from "./problems.ts";
@@ -27,7 +28,10 @@ export function ProblemList(): JSX.Element | null {
 }
 
 function adviceFor(problem: Problem): string {
-  return (allowChanges.value ? buttonAdvice(problem, itemOf(problem)) : undefined) ?? problem.advice;
+  return (
+    (allowChanges.value ? buttonAdvice(problem, itemOf(problem)) : undefined) ??
+    withOptions(problem.advice, commandOptions.value)
+  );
 }
 
 function Group({ title, problems: all }: ProblemGroup): JSX.Element {

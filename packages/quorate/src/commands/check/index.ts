@@ -1,6 +1,7 @@
 import type { Checked, Problem } from "@quorate/inspector/parts";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { serverCommand, setConnectedAction } from "../../cli/command.ts";
+import { givenConnectionOptions } from "../../cli/common-options.ts";
 import { ExitStatus, UsageError } from "../../cli/exit-status.ts";
 import { parseDuration, parsePositive } from "../../cli/option-values.ts";
 import type { Output } from "../../cli/output.ts";
@@ -71,7 +72,7 @@ export function check(): Command {
       if (isWithin(path, excluded))
         throw new UsageError(`--exclude must not contain the checked path, got ${excluded}`);
     }
-    const { checkTree, readServers, serverProblems } = await import("@quorate/inspector/parts");
+    const { checkTree, readServers, serverProblems, withOptions } = await import("@quorate/inspector/parts");
     const { withDeadline } = await import("@quorate/core/recipe");
     const tls = await tlsOptionsOf(options);
     const [checked, servers] = await out.progress(
@@ -91,7 +92,9 @@ export function check(): Command {
       ),
     );
     const problems = [...serverProblems(servers).filter(({ code }) => !ignore.includes(code)), ...checked.problems];
-    return report(out, path, { ...checked, problems });
+    const given = givenConnectionOptions(command);
+    const advised = problems.map((problem) => ({ ...problem, advice: withOptions(problem.advice, given) }));
+    return report(out, path, { ...checked, problems: advised });
   });
 }
 
@@ -133,7 +136,7 @@ function report(out: Output, path: string, checked: Checked): number {
     for (const { code, path: at, message, advice, sinceMs } of problems) {
       const age = sinceMs === undefined ? "" : ` (${formatDuration(Math.max(0, nowMs - sinceMs))})`;
       out.line(`${bold(safeLine(at))}  ${safeLine(message)}${age}  ${dim(`[${code}]`)}`);
-      out.line(`  ${advice}`);
+      out.line(`  ${safeLine(advice)}`);
     }
     const found = problems.length === 0 ? "no problems" : counted(problems.length, "problem");
     out.line(

@@ -1,8 +1,9 @@
 import type { Client } from "@quorate/core";
+import { quoteWord } from "@quorate/inspector/parts";
 import type { Command } from "commander";
 import { safeLine } from "../../cli/safe-text.ts";
 import { findInvocation, optionBefore } from "../complete/called-command.ts";
-import { quoteWord, scanLine, translateZkCli } from "./words.ts";
+import { scanLine, translateZkCli } from "./words.ts";
 
 /** Short, because the user is waiting after pressing Tab. */
 const timeoutMs = 1500;

@@ -49,11 +49,6 @@ export function wordsOf(line: string): readonly string[] {
   return last.start < line.length ? [...words, last.text] : words;
 }
 
-/** Escapes a word, so that it parses back unchanged. */
-export function quoteWord(word: string): string {
-  return word.replace(/[^\w.%+@~=,:/-]/gu, "\\$&");
-}
-
 /** zkCli.sh commands and their equivalents. */
 const otherNames: Readonly<Record<string, readonly string[]>> = {
   deleteall: ["delete", "--recursive"],

@@ -2,6 +2,7 @@ import { spawn } from "node:child_process";
 import { settledSignal, untilAborted } from "@quorate/core/internal";
 import type { Command } from "commander";
 import { serverCommand, setConnectedAction } from "../../cli/command.ts";
+import { givenConnectionOptions } from "../../cli/common-options.ts";
 import { CommandError, codeOf, ExitStatus } from "../../cli/exit-status.ts";
 import { parsePort } from "../../cli/option-values.ts";
 import { renewableTlsOf } from "../../cli/tls-files.ts";
@@ -39,6 +40,7 @@ export function ui(): Command {
     const { port, open, allowChanges, path } = options;
     const tls = await renewableTlsOf(options);
     const { createInspector } = await import("@quorate/inspector");
+    const { commandOptions } = await import("@quorate/inspector/parts");
     const { PrivateServer } = await import("./server.ts");
     await using inspector = await createInspector(client, {
       allowChanges,
@@ -46,6 +48,7 @@ export function ui(): Command {
       tls,
       signal,
       ...thresholdsIn(options),
+      ...{ [commandOptions]: givenConnectionOptions(command) },
     });
     await using page = await PrivateServer.serve(inspector.handle, port).catch((error: unknown) => {
       const text = codeOf(error) === "EADDRINUSE" ? "address already in use" : codeOf(error);

@@ -1,5 +1,6 @@
+import { quoteWord } from "@quorate/inspector/parts";
 import { expect, test } from "vitest";
-import { quoteWord, scanLine, translateZkCli, wordsOf } from "../../../src/commands/shell/words.ts";
+import { scanLine, translateZkCli, wordsOf } from "../../../src/commands/shell/words.ts";
 
 test.each([
   ["", []],
