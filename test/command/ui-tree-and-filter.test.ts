@@ -171,8 +171,9 @@ describe.skipIf(!hasChromium)("quorate ui", () => {
       await using boris = await connect(connectString);
       await using _billing = await new Mutex(anna, `${path}/locks/billing`, { id: "anna" }).acquire();
       await using _backup = await new Mutex(boris, `${path}/locks/backup`, { id: "boris" }).acquire();
+      await client.create(`${path}/config/app`, "{}", { parents: true });
       // A report is an ephemeral znode, but its watcher holds nothing.
-      await using _config = await ConfigWatcher.open(client, `${path}/config/app`, { default: {}, report: true });
+      await using _config = await ConfigWatcher.open(client, `${path}/config/app`, { report: true });
       const instance = {
         name: "api",
         id: "static",
@@ -190,7 +191,7 @@ describe.skipIf(!hasChromium)("quorate ui", () => {
         await expectTexts(page.locator(".sessions h2"), names.length === 0 ? [] : [`Sessions ${names.length}`]);
       }
       await expectSessions("anna", "boris");
-      await page.getByText("Not listed: 1 other session with ephemeral znodes.").waitFor();
+      await expectTexts(page.locator(".sessions > p"), ["Not listed: 1 other session with ephemeral znodes."]);
       for (const [text, ...names] of [["boris", "boris"], ["absent"], ["billing", "anna"]] as const) {
         await page.getByRole("searchbox").fill(text);
         await expectSessions(...names);
