@@ -106,7 +106,7 @@ describe.skipIf(!hasChromium)("a fleet in Chromium", () => {
     }
   });
 
-  test("a configuration's editor stays open until that configuration is deleted", async () => {
+  test("a configuration's editor stays open while another is added, and after its own deletion until Cancel", async () => {
     const [added, edited] = [`${path}/config/a`, `${path}/config/b`];
     await client.create(edited, "{}", { parents: true });
     await ui.open("Configuration");
@@ -116,6 +116,10 @@ describe.skipIf(!hasChromium)("a fleet in Chromium", () => {
     await expectTexts(".children .path", [added, edited]);
     expect(await ui.page.getByRole("textbox").inputValue()).toBe("[1]");
     await client.delete(edited);
+    await ui.page.getByText("was deleted or emptied").waitFor();
+    expect(await ui.page.getByRole("textbox").inputValue()).toBe("[1]");
+    ui.page.once("dialog", (question) => void question.accept());
+    await ui.page.getByRole("button", { name: "Cancel" }).click();
     await expectTexts("#config-title .path", [added]);
   });
 
