@@ -93,7 +93,9 @@ export function load(app) {
   });
   renderer.hooks.on("comment.beforeTags", (context, _comment, reflection) => {
     const isClassPage =
-      reflection === page.model && reflection.isDeclaration() && reflection.kindOf(ReflectionKind.ClassOrInterface);
+      reflection === page.model &&
+      reflection.isDeclaration() &&
+      reflection.kindOf([ReflectionKind.Class, ReflectionKind.Interface]);
     const path = isClassPage ? recipePageOf(reflection.name) : undefined;
     if (path === undefined) return JSX.createElement(JSX.Fragment, null);
     const link = JSX.createElement("a", { href: context.relativeURL(urlOf(path)) }, titleOf(path));
