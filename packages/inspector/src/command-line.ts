@@ -11,7 +11,7 @@ export function shownCommand(...commands: readonly (readonly string[])[]): strin
   return `'${commands.map((words) => ["quorate", ...words].map(quoteWord).join(" ")).join(" | ")}'`;
 }
 
-/** Adds options to each command of a text. No argument can match, because its quotes and spaces are escaped. */
+/** Adds options to each command in a string. No argument can match, because its quotes and spaces are escaped. */
 export function withOptions(advice: string, options: readonly string[]): string {
   return advice.replace(/(?<= '| \| )quorate(?= )/g, (program) => [program, ...options].map(quoteWord).join(" "));
 }
