@@ -8,10 +8,11 @@ export class Sessions {
   readonly #owned = new Map<string, number>();
   /** By session: the path of a long-lived znode that was deleted since the last `settle()`. */
   #lastLongLived = new Map<string, string>();
-  /** Sessions that have gone from owning no znode to owning one since the last `settle()`. */
+  /** Sessions that have gone from owning no znode to owning one, or were confirmed, since the last `settle()`. */
   #appeared = new Set<string>();
   /** By parent path: the sessions whose znodes were deleted there since the last `settle()`. */
   #deletedIn = new Map<string, Set<string>>();
+  #isStale = false;
 
   get count(): number {
     return this.#owned.size;
@@ -21,9 +22,15 @@ export class Sessions {
     return this.#appeared;
   }
 
+  /** A stale cache may still have the znodes of an ended session. Once it is current, it confirms the sessions in it. */
+  setStale(isStale: boolean): void {
+    if (this.#isStale && !isStale) this.#appeared = new Set([...this.#appeared, ...this.#owned.keys()]);
+    this.#isStale = isStale;
+  }
+
   /** How the hold of a deleted znode ended, as far as the tree shows. */
   endOf(session: string): NonNullable<HoldRecord["end"]> {
-    return this.#owned.has(session) ? "deleted" : "unknown";
+    return this.#owned.has(session) && !this.#isStale ? "deleted" : "unknown";
   }
 
   /**

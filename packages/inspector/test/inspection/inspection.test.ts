@@ -60,6 +60,26 @@ test.each(["is closed", "expires"])("a hold is marked as lost when its session %
   await other.close();
 });
 
+test("a hold that ends while the inspector is disconnected is marked as deleted only if its session continues", async () => {
+  await using anna = await connect(server.connectString);
+  await using boris = await connect(server.connectString);
+  for (const [id, holder] of Object.entries({ anna, boris })) {
+    await holder.create(`/locks/${id}/a-lock-`, id, { mode: "ephemeral-sequential", parents: true });
+    // After a reconnect, the cache reads the tree level by level, so it finds this znode last.
+    await holder.create(`${"/deep".repeat(12)}/${id}`, null, { mode: "ephemeral", parents: true });
+  }
+  await client.create("/locks/last/a-lock-", "last", { mode: "ephemeral-sequential", parents: true });
+  await eventually(() => reader.holds.length === 3);
+  server.delay(100);
+  server.dropConnections({ sessionId: client.session.id });
+  server.expireSession(anna.session.id);
+  await boris.delete("/locks/boris/a-lock-0000000000");
+  const endOf = (id: string): string | undefined => reader.holds.find(({ party }) => party.id === id)?.end;
+  await eventually(() => reader.last?.sessions === 2 && endOf("boris") === "deleted");
+  server.delay(0);
+  expect(endOf("anna")).toBe("unknown");
+});
+
 test("a hold is not marked as lost after a quick but clean shutdown", async () => {
   const other = await connect(server.connectString);
   const lease = await new Mutex(other, "/locks/backup", { id: "anna" }).acquire();
