@@ -152,6 +152,25 @@ describe.skipIf(!hasChromium)("the editor and the dialogs in Chromium", () => {
     await page.unroute("**/change");
     await page.getByText(`Saved a new version of ${pathOf("slow")}`).waitFor();
     expect(await editor().inputValue()).toBe("pool: 4\n");
+    // The user's own version is not a conflict.
+    await page.locator(".config-editor").getByText("pool: 1").waitFor({ state: "detached" });
+    await ui.confirm("Save…", "Save");
+    expect(await textOf("slow")).toBe("pool: 4\n");
+  });
+
+  test("Review again claims no comparison while the request for the versions fails", async () => {
+    await edit("blind");
+    await page.route("**/versions?*", (route) => route.abort());
+    try {
+      await client.set(pathOf("blind"), "pool: 3\n");
+      await page.locator("main").getByText("the inspector is not responding").waitFor();
+      await press(page, "Save…");
+      await press(dialog(), "Save");
+      await press(dialog(), "Review again");
+      expect(await page.locator(".notice p").textContent()).toContain("could not be loaded");
+    } finally {
+      await page.unroute("**/versions?*");
+    }
   });
 
   test("a second Save after a lost response reports that the text is stored", async () => {
@@ -174,6 +193,22 @@ describe.skipIf(!hasChromium)("the editor and the dialogs in Chromium", () => {
     await press(page, "Save…");
     await press(dialog(), "Save");
     await dialog().getByText("Your earlier attempt may have changed it").waitFor();
+    await press(dialog(), "Cancel");
+  });
+
+  test("a conflict does not name a lost response for an older version as its cause", async () => {
+    await edit("older");
+    await press(page, "Save…");
+    await loseResponse("Save");
+    await press(dialog(), "Cancel");
+    await page.getByText("Version 1 already has this text").waitFor();
+    await asked("accept", () => press(page, "Cancel"));
+    await press(page, "Edit…");
+    await editor().fill("pool: 4\n");
+    await client.set(pathOf("older"), "pool: 3\n");
+    await press(page, "Save…");
+    await press(dialog(), "Save");
+    expect(await dialog().getByRole("alert").textContent()).toContain("has a newer version");
     await press(dialog(), "Cancel");
   });
 

@@ -34,7 +34,7 @@ const confirmation: Signal<Confirmation | undefined> = signal(undefined);
 const notice: Signal<string> = signal("");
 const noticeMs = 8_000;
 
-/** The kinds and paths of the changes whose outcome is unknown. Such a change can be the cause of the next conflict. */
+/** The changes whose outcome is unknown. Such a change can conflict with the next one that expects the same state. */
 const uncertain = new Set<string>();
 const ownConflict = "Not applied this time, because the state has changed. Your earlier attempt may have changed it.";
 
@@ -81,7 +81,7 @@ export function ChangeButton({ children, ...about }: ButtonProps): JSX.Element |
   const ask = (): void => {
     // By now the button may be gone, or may offer the opposite change.
     if (latest.current?.verb === about.verb) confirmChange({ ...latest.current, review: ask });
-    else showNotice("Nothing to review: the change is already made, or no longer applies.");
+    else showNotice("Nothing to review: the change is already made, or the page no longer offers it.");
   };
   if (!allowChanges.value) return null;
   return (
@@ -110,9 +110,14 @@ export function ChangeNotice(): JSX.Element {
   );
 }
 
+/** Identifies a change by its kind, its item and the state that it expects, whatever text it writes. */
+function targetOf(change: Change): string {
+  return JSON.stringify(change.do === "edit-config" ? [change.do, change.path, change.mzxid] : change);
+}
+
 function Dialog({ about }: { readonly about: Confirmation }): JSX.Element {
   const { title, text, details, verb, change, outcome, isDestructive, done, alreadyMade, review } = about;
-  const target = `${change.do} ${change.path}`;
+  const target = targetOf(change);
   const cancel = useRef<HTMLButtonElement>(null);
   const dialog = useRef<HTMLDialogElement>(null);
   const isBusy = useSignal(false);

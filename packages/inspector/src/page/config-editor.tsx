@@ -19,6 +19,8 @@ const formatNames: Readonly<Record<ConfigFormat, string>> = {
   text: "plain text",
 };
 
+const notStored = "was deleted or emptied, or the inspector can no longer read it";
+
 interface EditorProps {
   readonly path: string;
   readonly draft: Draft;
@@ -33,8 +35,8 @@ export function ConfigEditor({ path, draft, done, ...loaded }: EditorProps): JSX
   const { text, format, keepsHistory, isUnsaved } = draft;
   const base = draft.base.value;
   const newest = loaded.newest ?? base;
-  const latest = useRef(newest);
-  latest.current = newest;
+  const latest = useRef(loaded.newest);
+  latest.current = loaded.newest;
   const before = editableText(base);
   const problem = useSignal("");
   const isValidating = useSignal(false);
@@ -48,9 +50,10 @@ export function ConfigEditor({ path, draft, done, ...loaded }: EditorProps): JSX
 
   // The editor keeps the text, and its diff then shows what it would overwrite.
   const review = (): void => {
-    const { version } = latest.current;
-    draft.base.value = latest.current;
-    if (!isStored(path)) showNotice(`Nothing to review: ${path} was deleted or emptied.`);
+    const version = latest.current?.version;
+    if (latest.current !== undefined) draft.base.value = latest.current;
+    if (!isStored(path)) showNotice(`Nothing to review: ${path} ${notStored}.`);
+    else if (version === undefined) showNotice("The current version could not be loaded. Save again to review it.");
     else if (isUnsaved.value) showNotice(`The diff now compares your text with version ${version}.`);
     else showNotice(`Nothing to review: version ${version} already has this text.`);
   };
@@ -92,6 +95,7 @@ export function ConfigEditor({ path, draft, done, ...loaded }: EditorProps): JSX
       done: () => {
         // The user may have closed the dialog and typed more while the request was in flight.
         if (drafts.value.get(path)?.text.value === typed) closeDraft(path);
+        else void continueFrom(path, draft, written);
         done();
       },
       alreadyMade: () => alreadyStored(path, written),
@@ -156,9 +160,7 @@ export function ConfigEditor({ path, draft, done, ...loaded }: EditorProps): JSX
         <p class="trouble">The text has control or bidirectional characters, which the editor does not show.</p>
       )}
       {!isStored(path) && (
-        <p class="trouble">
-          The configuration was deleted or emptied. Copy your text, or save it once the configuration is back.
-        </p>
+        <p class="trouble">The configuration {notStored}. Copy your text, or save it once the configuration is back.</p>
       )}
       {isStored(path) && newest.mzxid !== base.mzxid && (
         <p class="trouble">
@@ -189,6 +191,12 @@ export async function alreadyStored(path: string, text: string): Promise<string 
   const [newest] = await server.versions(path).catch(() => []);
   if (!isStored(path) || newest?.text !== text || newest.truncated === true) return undefined;
   return `${path} already has this text, as version ${newest.version}. Nothing more was written.`;
+}
+
+/** Makes the version that the user has just saved the base of the draft, so that the next save does not conflict with it. */
+async function continueFrom(path: string, draft: Draft, saved: string): Promise<void> {
+  const [newest] = await server.versions(path).catch(() => []);
+  if (newest?.text === saved) draft.base.value = newest;
 }
 
 function warningOf({ format = "text", missingPackage }: ConfigVersion, chosen?: ConfigFormat): string | undefined {
