@@ -93,6 +93,18 @@ describe.skipIf(!hasChromium)("changes in Chromium", () => {
     expect(await confirmAfter(verb, act)).toBe(notApplied(reason));
   });
 
+  test.each([
+    ["converted", "pool: 1\n", '{"pool": 4}'],
+    ["disambiguated", "tls: no\n", "tls: false\n"],
+  ])(
+    "Save reports a conflict, and not invalid text, if another operator has %s the YAML",
+    async (name, text, other) => {
+      const at = await show(name, text);
+      await save(`${text}size: 3\n`);
+      expect(await confirmAfter("Save", () => client.set(at, other))).toBe(notApplied(newer));
+    },
+  );
+
   const gone = "the item was already retried or discarded";
   const allGone = "the queue has 0 of the 2 failed items that were shown; the others were already retried or discarded";
 

@@ -13,7 +13,7 @@ export function conflict(op: string, path: string, reason: string, cause?: Error
 
 export const itemGone = "the item was already retried or discarded";
 
-const configReasons = {
+export const configReasons: { readonly gone: string; readonly changed: string } = {
   gone: "the configuration was deleted in the meantime",
   changed: "the configuration has a newer version than the one that was shown",
 };
