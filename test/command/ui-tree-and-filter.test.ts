@@ -110,6 +110,15 @@ describe.skipIf(!hasChromium)("quorate ui", () => {
       expect(await failure.count()).toBe(0);
     });
 
+    test("keeps the children on the screen while their refresh fails", async () => {
+      const parent = await openParent("kept", 250);
+      await more().click();
+      await expectChildren(parent);
+      await page.route(/\/tree\?/, (route) => route.fulfill({ status: 502 }));
+      await page.getByRole("region", { name: "Children" }).getByText("status 502").waitFor();
+      expect(await listed().count()).toBe(250);
+    });
+
     test("updates the results of a search", async () => {
       await client.create(`${path}/needle-1`);
       await visit("#tree?q=needle");

@@ -12,9 +12,13 @@ const retryMs = 2_000;
 
 /**
  * Loads a value on mount, and again when `key` changes or an outage ends. The previous value stays until the next one
- * arrives. A failed request is retried.
+ * arrives. A failed request is retried, and clears the value unless `isTransient` accepts its error.
  */
-export function useLoaded<Value>(key: string, load: (signal: AbortSignal) => Promise<Value>): Loaded<Value> {
+export function useLoaded<Value>(
+  key: string,
+  load: (signal: AbortSignal) => Promise<Value>,
+  isTransient?: (error: unknown) => boolean,
+): Loaded<Value> {
   const value = useSignal<Value | undefined>(undefined);
   const failure = useSignal<string | undefined>(undefined);
   const retries = useSignal(0);
@@ -30,7 +34,7 @@ export function useLoaded<Value>(key: string, load: (signal: AbortSignal) => Pro
       },
       (error: unknown) => {
         if (current.signal.aborted) return;
-        if (!isStale.value) value.value = undefined;
+        if (!isStale.value && !isTransient?.(error)) value.value = undefined;
         failure.value = (error as Error).message;
         if (!isStale.value) timer = setTimeout(() => retries.value++, retryMs);
       },

@@ -8,7 +8,7 @@ import { prettyPrint } from "./json-text.ts";
 import { type Loaded, useLoaded } from "./loaded.ts";
 import { PathLink, SearchField, Time } from "./parts.tsx";
 import { linkTo, route, search } from "./route.ts";
-import { server } from "./server.ts";
+import { isOutcomeUnknown, server } from "./server.ts";
 import { root } from "./state.ts";
 
 /** Shows one znode: its breadcrumbs, children and data. */
@@ -67,14 +67,16 @@ function useRefreshed<Value>(key: string, load: (signal: AbortSignal) => Promise
   const isLoading = useRef(false);
   const loadedAt = useRef(beat.value);
   if (!isLoading.current) loadedAt.current = beat.value;
-  return useLoaded(`${key} ${loadedAt.current}`, async (signal) => {
+  const tracked = async (signal: AbortSignal): Promise<Value> => {
     isLoading.current = true;
     try {
       return await load(signal);
     } finally {
       if (!signal.aborted) isLoading.current = false;
     }
-  });
+  };
+  // A lost response must not empty a long list, which would also reset the scroll position.
+  return useLoaded(`${key} ${loadedAt.current}`, tracked, isOutcomeUnknown);
 }
 
 /** Always starts at the first page, because each created or deleted child moves the boundaries of the later pages. */
