@@ -108,6 +108,19 @@ describe.skipIf(!hasChromium)("each command that the page and quorate check advi
     await eventually(() => expect(signals.filter(({ aborted }) => !aborted)).toHaveLength(spared));
   });
 
+  test("each of several blocked locks has its command in its own row, and none in the heading", async () => {
+    const paths = ["a", "b"].map((name) => `${path}/${name}`);
+    for (const at of paths) {
+      await new Mutex(client, at).acquire();
+      new Mutex(client, at).acquire().catch(() => {});
+    }
+    const group = ui.page.locator(".problem-group", { hasText: "Blocked locks" });
+    for (const at of paths) await group.getByRole("link", { name: at }).waitFor();
+    const rows = await group.getByRole("listitem").allInnerTexts();
+    expect(rows.map((row) => commandsIn(row).length)).toEqual([2, 2]);
+    expect(commandsIn(await group.innerText())).toHaveLength(4);
+  });
+
   test("queue list shows the dead letters and the claimed items", async () => {
     const queue = new Queue<string>(client, path);
     for (const job of ["dead", "stuck", "waiting"]) await queue.put(job);

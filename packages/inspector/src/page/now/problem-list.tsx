@@ -34,15 +34,21 @@ function adviceFor(problem: Problem): string {
   );
 }
 
+const namesPath = (advice: string): boolean => /'quorate .* \//.test(advice);
+
 function Group({ title, problems: all }: ProblemGroup): JSX.Element {
-  const [advice] = all.slice(0, 1).map(adviceFor);
+  // A command acts on one path, so it must not look like the advice for a whole group.
+  const [advice] = all
+    .slice(0, 1)
+    .map(adviceFor)
+    .filter((text) => all.length === 1 || !namesPath(text));
   return (
     <div class="problem-group">
       <div>
         <h2>
           {title} <span class="count">{all.length}</span>
         </h2>
-        <p class="muted">{advice}</p>
+        {advice !== undefined && <p class="muted">{advice}</p>}
       </div>
       <div>
         <Fold
