@@ -238,13 +238,13 @@ test("export keeps the history of a configuration whose name ends with @instance
 
 test.each([
   ["gone", 7, ["set", path, '{"on":false}', "--wait"]],
-  ["gone", 7, ["rollback", path, "0", "--wait"]],
+  ["applied", 0, ["rollback", path, "0", "--wait"]],
   ["applied", 0, ["set", path, '{"on":false}', "--wait", "--min-instances=1"]],
   ["rejected", 1, ["set", path, "{}", "--wait"]],
   ["rejected", 1, ["set", path, "{}", "--wait", "--min-instances=2"]],
   ["behind", 7, ["set", path, '{"on":false}', "--wait=1ms", "--min-instances=2"]],
 ] as const)("--wait names an instance that the write ends, in the state %s (%i) of %j", async (state, status, args) => {
-  // In one case, a surviving instance has the same id.
+  // In one case, another instance has the same id, as after a restart.
   await using _ = await instance(args[0] === "rollback" ? "crashed" : "a");
   await stuck("crashed");
   const write = ConfigWatcher.prototype[args[0]];

@@ -6,42 +6,37 @@ type Counts = ReadonlyMap<string, number>;
 export class SeenInstances {
   /** The most instances that one poll has listed. */
   #seen: Counts;
-  /** The most instances that one poll has listed with a report of the written version. */
-  #reported: Counts = new Map();
   #current: Counts;
-  #behind: Counts;
+  /** The ids that have reported the written version. */
+  readonly #reported = new Set<string>();
 
   /** @param ids the instances before the write */
   constructor(ids: readonly string[]) {
     this.#seen = countsOf(ids);
     this.#current = this.#seen;
-    this.#behind = this.#seen;
   }
 
   update(instances: readonly ConfigInstance[]): void {
-    const count = (some: readonly ConfigInstance[]): Counts => countsOf(some.map(({ id }) => id));
-    this.#current = count(instances);
-    this.#behind = count(instances.filter(({ state }) => state === "behind"));
+    this.#current = countsOf(instances.map(({ id }) => id));
     this.#seen = maxOf(this.#seen, this.#current);
-    this.#reported = maxOf(this.#reported, count(instances.filter(({ state }) => state !== "behind")));
+    for (const { id, state } of instances) if (state !== "behind") this.#reported.add(id);
   }
 
   get isEmpty(): boolean {
     return this.#seen.size === 0;
   }
 
-  /** The ids that have stopped reporting. */
+  /** The ids of which an instance has stopped reporting. */
   get gone(): string[] {
-    return this.#idsWithFewer((id) => this.#current.get(id) ?? 0);
+    return [...this.#seen].filter(([id, count]) => (this.#current.get(id) ?? 0) < count).map(([id]) => id);
   }
 
-  /** The ids that have stopped reporting before they reported the written version. */
+  /**
+   * The ids that have vanished before they reported the written version. One instance is enough for its id, because a
+   * restarted process is listed twice until its former session expires.
+   */
   get goneUnreported(): string[] {
-    return this.#idsWithFewer((id) => (this.#reported.get(id) ?? 0) + (this.#behind.get(id) ?? 0));
-  }
-
-  #idsWithFewer(countOf: (id: string) => number): string[] {
-    return [...this.#seen].filter(([id, count]) => countOf(id) < count).map(([id]) => id);
+    return [...this.#seen.keys()].filter((id) => !this.#current.has(id) && !this.#reported.has(id));
   }
 }
 
