@@ -1,4 +1,4 @@
-import { applyChange } from "../../../packages/inspector/src/inspection/changes/apply-change.ts";
+import { readFileSync } from "node:fs";
 import { ReadLock, WriteLock } from "../../../packages/lock/src/read-write-lock.ts";
 import { type PublicCall, publicCalls } from "../../support/recipes/public-calls.ts";
 import { configRows } from "./config.ts";
@@ -25,4 +25,5 @@ export const rows = [
 
 export const calls: readonly PublicCall[] = [...publicCalls({ ReadLock, WriteLock })];
 
-export const inspectorActions = String(applyChange).match(/(?<=case ")[^"]+/g) ?? ([] as string[]);
+const applyChangeFile = new URL("../../../packages/inspector/src/inspection/changes/apply-change.ts", import.meta.url);
+export const inspectorActions = readFileSync(applyChangeFile, "utf8").match(/(?<=case ")[^"]+/g) ?? ([] as string[]);
