@@ -1,4 +1,5 @@
 import { type Client, creatorAcl } from "@quorate/core";
+import * as parts from "@quorate/inspector/parts";
 import { LeaderLatch } from "@quorate/leader";
 import { Mutex } from "@quorate/lock";
 import { Queue } from "@quorate/sync";
@@ -6,16 +7,6 @@ import type { EmbeddedServer } from "@quorate/testing";
 import { expect, test, vi } from "vitest";
 import { zookeeperForFile } from "../../../../test/support/zookeeper.ts";
 import { call } from "../support/call.ts";
-
-const limit = vi.hoisted(() => ({ maxNodes: undefined as number | undefined }));
-
-// The listings have no option for their limit of 100,000 znodes.
-vi.mock(import("@quorate/inspector/parts"), async (importOriginal) => {
-  const parts = await importOriginal();
-  const scanItems: typeof parts.scanItems = (client, path, options) =>
-    parts.scanItems(client, path, { ...limit, ...options });
-  return { ...parts, scanItems };
-});
 
 let server: EmbeddedServer;
 let client: Client;
@@ -85,8 +76,11 @@ test.for([...listings, "locks", "alive"])(
 );
 
 test.for(listings)("%s exits with status 8 if it stops at its limit", async (command, { onTestFinished }) => {
-  limit.maxNodes = 2;
-  onTestFinished(() => void Object.assign(limit, { maxNodes: undefined }));
+  // The listings have no option for their limit of 100,000 znodes.
+  const { scanItems } = parts;
+  const scan = vi.spyOn(parts, "scanItems");
+  scan.mockImplementation((reader, path, options) => scanItems(reader, path, { maxNodes: 2, ...options }));
+  onTestFinished(() => scan.mockRestore());
   const stderr = expect.stringContaining("too many znodes");
   expect(await call([...command.split(" "), "/four"], server)).toMatchObject({ status: 8, stderr });
 });

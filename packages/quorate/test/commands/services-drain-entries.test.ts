@@ -1,11 +1,9 @@
 import { Permission } from "@quorate/core";
-import { setEnabled } from "@quorate/inspector/parts";
+import * as parts from "@quorate/inspector/parts";
 import { decodeInstance } from "@quorate/registry";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import { call } from "../support/call.ts";
-
-vi.mock("@quorate/inspector/parts", { spy: true });
 
 /** Creates one sequential entry of the service `orders` for each id. */
 async function start(ids: readonly string[]) {
@@ -26,15 +24,15 @@ async function start(ids: readonly string[]) {
 }
 
 /** Runs `interfere` just before the command changes an entry. `position` starts at 1. */
-async function beforeEachChange(interfere: (path: string, position: number) => Promise<void>): Promise<void> {
-  const actual = await vi.importActual<{ setEnabled: typeof setEnabled }>("@quorate/inspector/parts");
+function beforeEachChange(interfere: (path: string, position: number) => Promise<void>): void {
+  const { setEnabled } = parts;
   let position = 0;
-  vi.mocked(setEnabled).mockImplementation(async (client, path, ...others) => {
+  const spy = vi.spyOn(parts, "setEnabled").mockImplementation(async (client, path, ...others) => {
     position += 1;
     await interfere(path, position);
-    return await actual.setEnabled(client, path, ...others);
+    return await setEnabled(client, path, ...others);
   });
-  onTestFinished(() => void vi.mocked(setEnabled).mockReset());
+  onTestFinished(() => spy.mockRestore());
 }
 
 test("services --drain and --enable change both entries of an id", async () => {
@@ -55,7 +53,7 @@ test("services --drain needs --force if only the two entries of the id are enabl
 
 test.for([1, 2])("services --drain succeeds if entry %i of two is deleted meanwhile", async (deleted) => {
   const { client, services, enabledIds } = await start(["a", "a", "b"]);
-  await beforeEachChange(async (path, position) => {
+  beforeEachChange(async (path, position) => {
     if (position === deleted) await client.delete(path);
   });
   const { status, stdout } = await services("--drain", "a", "--json");
@@ -67,13 +65,13 @@ test.for([1, 2])("services --drain succeeds if entry %i of two is deleted meanwh
 
 test("services --drain exits with status 3 if all entries of the id are deleted meanwhile", async () => {
   const { client, services } = await start(["a", "a", "b"]);
-  await beforeEachChange((path) => client.delete(path));
+  beforeEachChange((path) => client.delete(path));
   expect(await services("--drain", "a")).toMatchObject({ status: 3, stdout: "" });
 });
 
 test("services --drain reports its progress if the write of the second entry is rejected", async () => {
   const { client, services, enabledIds } = await start(["a", "a", "b"]);
-  await beforeEachChange(async (path, position) => {
+  beforeEachChange(async (path, position) => {
     if (position === 2) await client.setAcl(path, [{ perms: Permission.read, id: { scheme: "world", id: "anyone" } }]);
   });
   const { status, stderr } = await services("--drain", "a");
