@@ -20,6 +20,7 @@ const classes = files.flatMap((file) =>
 const argumentsOf: Readonly<Record<string, unknown[]>> = {
   ConfigInvalidError: ["/app", { mzxid: 1n }],
   LeakError: [{ sessions: [1n], watches: [], ephemerals: [] }],
+  RoundUnknownError: ["/round", ["a"]],
   SimulationError: [1, "", new Error("failed")],
 };
 
