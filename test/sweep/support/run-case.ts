@@ -278,6 +278,8 @@ class Run implements Program {
     // A watcher's reports copy the ACL of their nearest ancestor.
     const { path = "" } = operation as { readonly path?: string };
     if (path === "/.history" || path.includes("@instances")) return;
+    // A latch's marker has no data, and exists only within a transaction. Every waiter must be able to read it.
+    if (path.endsWith("/_quorate_opened_")) return;
     if ("acl" in operation && !isDeepStrictEqual(operation.acl, acl)) {
       this.violations.push(`${describeOperation(operation)} does not have the recipe's ACL`);
     }
