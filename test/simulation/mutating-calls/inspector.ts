@@ -41,9 +41,9 @@ const config = rowsOf<Inspection>({ ...inspecting, before: setConfig("zero", "on
     call: (b) => b.change({ do: "roll-back-config", path, version: 1 }),
   },
   {
-    name: "roll-back-config to A's version that does not parse",
+    name: "roll-back-config with a format, to A's version that does not parse",
     write: setConfig("{", "{}"),
-    call: (b) => b.change({ do: "roll-back-config", path, version: 2 }),
+    call: (b) => b.change({ do: "roll-back-config", path, version: 2, format: "json" }),
     rejects: "CHANGE_REFUSED",
   },
 ]);
