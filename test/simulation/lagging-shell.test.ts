@@ -21,7 +21,13 @@ beforeAll(async () => {
 });
 
 test.for([
-  { line: "config rollback /app 1", before: ["{}"], newer: ['{"a":', '{"a":2}'], status: 2, stored: '{"a":2}' },
+  {
+    line: "config rollback /app 1 --format json",
+    before: ["{}"],
+    newer: ['{"a":', '{"a":2}'],
+    status: 2,
+    stored: '{"a":2}',
+  },
   { line: "config rollback /app 0", before: [], newer: ['{"a":0}', '{"a":2}'], status: 0, stored: '{"a":0}' },
   { line: "config set /app a=2", before: ["a=0"], newer: ['{"a":1}'], status: 2, stored: '{"a":1}' },
   { line: "counter add /app 1", before: [], newer: ['{"a":10}'], status: 4, stored: '{"a":10}' },
