@@ -56,16 +56,14 @@ test("the search index has the manual's sections, each with the anchor of its he
 });
 
 test.each([
-  ["lock.Mutex", "locks"],
-  ["leader.LeaderLatch", "leader"],
-  ["config.ConfigWatcher", "config"],
-  ["registry.ServiceRegistry", "registry"],
-  ["liveness.EphemeralNode", "liveness"],
-  ["sync.Queue", "queues"],
-])("the class %s links to the manual's page %s", (name, recipe) => {
-  expect(pages.get(join(site, `classes/_quorate_${name}.html`))).toContain(
-    `In the manual: <a href="../manual/recipes/${recipe}.html">`,
-  );
+  ["classes/_quorate_lock.Mutex", "locks"],
+  ["classes/_quorate_leader.LeaderLatch", "leader"],
+  ["classes/_quorate_config.ConfigWatcher", "config"],
+  ["classes/_quorate_registry.ServiceRegistry", "registry"],
+  ["classes/_quorate_liveness.EphemeralNode", "liveness"],
+  ["interfaces/_quorate_sync.Queue", "queues"],
+])("the API page %s links to the manual's page %s", (name, recipe) => {
+  expect(pages.get(join(site, `${name}.html`))).toContain(`In the manual: <a href="../manual/recipes/${recipe}.html">`);
 });
 
 test.runIf(hasChromium)(
