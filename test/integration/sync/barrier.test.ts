@@ -161,6 +161,6 @@ describe("CountDownLatch", () => {
     expect(await latch.count()).toBe(1);
     expect(await failureOf(latch.wait({ timeoutMs: 50 }))).toMatchObject({ code: "TIMEOUT" });
     expect(await there(`${root}/latch`)).toEqual([]);
-    await unwatched();
+    await unwatchedIfAble();
   });
 });
