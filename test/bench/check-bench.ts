@@ -44,6 +44,7 @@ const scenarios = [
   { name: "100 locks at a time", command: "lock", count: 100, inFlight: 100 },
   { name: "lock with 500 nested calls", command: "nest", count: 1, inFlight: 1 },
   { name: "counter, 1 at a time", command: "count", count: 20, inFlight: 1 },
+  { name: "queue, 1 item at a time", command: "queue", count: 10, inFlight: 1 },
 ];
 
 /** The CPU time of one operation in each build, in microseconds, in one round. */

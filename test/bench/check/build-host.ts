@@ -10,7 +10,7 @@ const { resolve } = createRequire(join(argv[2] ?? ".", "package.json"));
 const load = (name: string): Promise<unknown> => import(pathToFileURL(resolve(name)).href);
 const { connect } = (await load("@quorate/core")) as typeof import("@quorate/core");
 const { Mutex } = (await load("@quorate/lock")) as typeof import("@quorate/lock");
-const { AtomicCounter } = (await load("@quorate/sync")) as typeof import("@quorate/sync");
+const { AtomicCounter, Queue } = (await load("@quorate/sync")) as typeof import("@quorate/sync");
 
 type Run = (servers: string, base: string, count: number, inFlight: number) => Promise<Sample>;
 type Work = (index: number) => Promise<unknown>;
@@ -44,5 +44,12 @@ await serveCommands({
   count: scenario((client, base) => {
     const counter = new AtomicCounter(client, `${base}/counter`);
     return () => counter.increment();
+  }),
+  queue: scenario((client, base) => {
+    const queue = new Queue<number>(client, `${base}/queue`);
+    return async () => {
+      await queue.put(1);
+      await (await queue.take()).ack();
+    };
   }),
 });
