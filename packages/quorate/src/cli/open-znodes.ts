@@ -21,8 +21,10 @@ const defaultAcl = [...openAcl];
 const remedy =
   "pass a --default-acl that includes the services, or --default-acl open (QUORATE_DEFAULT_ACL sets it for every command)";
 
-export const isOpen = ({ id, perms }: Acl): boolean =>
-  id.scheme === "world" && (perms | Permission.admin) === Permission.all;
+const isOpen = ({ id, perms }: Acl): boolean => id.scheme === "world" && (perms | Permission.admin) === Permission.all;
+
+/** ClickHouse Keeper stores an open ACL as an empty one. */
+export const isProtected = (acl: readonly Acl[]): boolean => acl.length > 0 && !acl.some(isOpen);
 
 type DriverSession = ReturnType<Driver["open"]>;
 type Send = DriverSession["request"];
@@ -131,8 +133,7 @@ export class OpenZnodeGuard {
   async #check(send: Send, path: string): Promise<string | undefined> {
     const found = await ignoreNoNode(catchNoAuth(send({ op: "getAcl", path })));
     if (found === undefined) return path === "/" ? undefined : this.#findProtected(send, parentPath(path));
-    // ClickHouse Keeper stores an open ACL as an empty one.
-    if (found === "unreadable" || (found.acl.length > 0 && !found.acl.some(isOpen))) return path;
+    if (found === "unreadable" || isProtected(found.acl)) return path;
     this.#open.add(path);
     return undefined;
   }
