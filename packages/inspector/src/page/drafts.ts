@@ -20,7 +20,7 @@ export const hasUnsavedText: ReadonlySignal<boolean> = computed(() =>
   [...drafts.value.values()].some(({ isUnsaved }) => isUnsaved.value),
 );
 
-/** The text of a version as the editor shows it. A text area turns every line ending into LF. */
+/** The text of a version as the editor shows it. A `<textarea>` turns every line ending into LF. */
 export function editableText({ text }: ConfigVersion): string {
   return prettyPrint(text).replace(/\r\n?/g, "\n");
 }
