@@ -2,6 +2,7 @@ import { syncBuiltinESMExports } from "node:module";
 import v8 from "node:v8";
 import { expect, onTestFinished, test, vi } from "vitest";
 import * as z from "zod";
+import { ConfigFormat } from "../../src/config-format.ts";
 import { type Change, edited, updated } from "../support/updated.ts";
 
 function simulateSmallHeap(): void {
@@ -27,6 +28,18 @@ test("update() recommends set() for a document that is too large to edit within 
 test("update() without a change accepts a document that is too large to edit within the heap", async () => {
   simulateSmallHeap();
   expect(await updated("json", large, () => {})).toBeUndefined();
+});
+
+test("update() counts comments toward the size that it can edit within the heap", async () => {
+  simulateSmallHeap();
+  const text = `# ${"x".repeat(10_000)}\nsize: 1\n`;
+  await expect(updated("yaml", text, (draft) => void draft.size++)).rejects.toThrow(/set\(\).*size limit/);
+});
+
+test("edit() decodes the stored document once", async () => {
+  using decode = vi.spyOn(ConfigFormat.prototype, "decode");
+  expect(await edited("yaml", "size: 1\n", (draft) => void draft.size++, z.unknown())).toBe("size: 2\n");
+  expect(decode.mock.calls.filter(([data]) => String(data) === "size: 1\n")).toHaveLength(1);
 });
 
 test("update() names the depth limit if the result would overflow the stack", async () => {

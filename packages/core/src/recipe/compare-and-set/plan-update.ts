@@ -10,7 +10,6 @@ import type { Znode } from "../../operations/znode-types.ts";
 import { isPlainObject } from "../../runtime/realm.ts";
 import { isSameBytes } from "../../value/bytes.ts";
 import { hasEqualState, recordOrigins } from "../../value/class-instances.ts";
-import { DecodedSize } from "../../value/decoded-size.ts";
 import { partsOf } from "../../value/draft.ts";
 import { edited, yieldIfLarge } from "../../value/editing/edited.ts";
 import { EditError, UnknownFormError } from "../../value/editing/errors.ts";
@@ -80,20 +79,15 @@ export async function planUpdate<Value>(
   const { value, isStored } = await typed.valueIn(node, op);
   const kept = isStored && node !== undefined ? ({ kind: "keep", value, stat: node.stat } as const) : undefined;
   const data = (kept === undefined ? typed.fallbackData : node?.data) ?? new Uint8Array();
-  const decode = async (limit?: DecodedSize): Promise<DecodeResult<unknown>> => {
-    await yieldIfLarge(syntax && data);
-    const result = await format.decode(data, limit);
-    await yieldIfLarge(syntax && data);
-    return result;
-  };
   let stored: DecodeResult<unknown> = { kind: "value", value };
-  let editsText = syntax !== undefined;
-  if (!editsText || prefersEncoding) {
-    if (format.hasSchema) stored = await decode();
-    editsText &&= !(await isAsEncoded(typed, data, stored));
+  await yieldIfLarge(syntax && data);
+  if (format.hasSchema) {
+    // The schema may have mutated its input.
+    stored = await format.decode(data);
+    await yieldIfLarge(syntax && data);
   }
-  // Editing keeps several copies of the value in memory, and the position of each part.
-  if (editsText) stored = await decode(new DecodedSize(Math.floor(getHeapStatistics().heap_size_limit / 32)));
+  const editsText = syntax !== undefined && !(prefersEncoding && (await isAsEncoded(typed, data, stored)));
+  if (editsText && stored.kind === "value") stored = exceededEditLimit(data, stored.value) ?? stored;
 
   // Instances cannot be copied, so the draft gets its own from a second decoding.
   const hasInstances = instancesIn(value).length > 0;
@@ -135,6 +129,12 @@ interface Base<Value> {
   readonly kept: Plan<Value> | undefined;
   /** Runs the callback. */
   readonly changed: (draft: Value, observed?: Links["observed"]) => Promise<unknown>;
+}
+
+/** Editing keeps several copies of the text and of the value in memory, and the position of each part. */
+function exceededEditLimit(data: Uint8Array, value: unknown): Invalid | undefined {
+  const maxBytes = Math.floor(getHeapStatistics().heap_size_limit / 32);
+  return exceededLimit(decompress(data), maxBytes) ?? exceededLimit(value, maxBytes);
 }
 
 async function isAsEncoded<Value>(
@@ -219,7 +219,7 @@ async function planMerge<Value>(
   const after = await mergedDocument({ normalize, read }, { ...links, next }).catch(reject);
   if (after.kind === "invalid") throw invalidChange(typed, after, hasInstances, op);
   if (kept !== undefined && isSame(stored, after.value)) return kept;
-  if (format.hasSchema && format.codec.forSchema !== undefined) {
+  if (editsText && format.hasSchema && format.codec.forSchema !== undefined) {
     // The merge has kept the stored bigints, so such a number was copied from the schema's output.
     const rounded = await findRoundedInteger(after.value, () => Promise.resolve(stored));
     if (rounded !== undefined) throw failure(new UnknownFormError(roundedInteger, rounded.path ?? []));
