@@ -3,7 +3,7 @@ import { type Client, connect } from "@quorate/core";
 import { compareAndSet } from "@quorate/core/recipe";
 import { Mutex } from "@quorate/lock";
 import { ErrorCode } from "@quorate/protocol";
-import { Barrier, DoubleBarrier, Queue } from "@quorate/sync";
+import { Barrier, DoubleBarrier, Queue, SharedValue } from "@quorate/sync";
 import { EmbeddedServer } from "@quorate/testing";
 import { expect, test, vi } from "vitest";
 import { errorFromServer } from "../../packages/core/src/errors/server-errors.ts";
@@ -42,6 +42,11 @@ const cases: Record<string, Case> = {
     first: /^multi$/,
     next: /^exists \/a$/,
     prepare: async (client) => () => new Barrier(client, "/a").remove(),
+  },
+  "SharedValue.get()": {
+    first: /^multi$/,
+    next: /^getData \/a$/,
+    prepare: async (client) => () => new SharedValue(client, "/a", { initial: 0 }).get(),
   },
   "DoubleBarrier.enter()": {
     first: /^getData \/a$/,
