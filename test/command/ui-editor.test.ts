@@ -231,7 +231,7 @@ describe.skipIf(!hasChromium)("the editor and the dialogs in Chromium", () => {
     await dialog().waitFor();
     await page.route("**/change", (route) => route.fulfill({ status: 403, body: "Admins only.\n" }), { times: 1 });
     await press(dialog(), "Save");
-    await dialog().getByText("Failed: Admins only").waitFor();
+    expect(await dialog().getByRole("alert").textContent()).toBe("Failed: Admins only (status 403)");
     await press(dialog(), "Cancel");
   });
 
@@ -240,7 +240,7 @@ describe.skipIf(!hasChromium)("the editor and the dialogs in Chromium", () => {
     const status = page.getByRole("status");
     ui.serving.kill("SIGINT");
     await ui.serving.result;
-    await status.getByText(/not responding.*open the newly printed URL/).waitFor();
+    expect(await status.getByText("not responding").textContent()).toContain("open the newly printed URL");
 
     const args = ["ui", "--no-open", "--allow-changes", "--path", path, "--port", new URL(page.url()).port];
     await using restarted = new QuorateProcess(args, { connect: inject("zookeeper").connectString });
