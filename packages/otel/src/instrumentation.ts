@@ -4,7 +4,6 @@ import {
   type Meter,
   type MeterProvider,
   metrics,
-  type Tracer,
   type TracerProvider,
   trace,
 } from "@opentelemetry/api";
@@ -45,6 +44,7 @@ export interface QuorateInstrumentationConfig {
  *   registration.
  * - Instrumentations with the same meter provider count each event once, and export the observed recipes of all of
  *   them. The first `metricPath` that returns a path decides.
+ * - Instrumentations with the same tracer provider record each span once. `requireParentSpan` applies if all set it.
  * - A series with a path or a name has the attribute `quorate.chroot` if the client has a chroot, except for
  *   `observeLocks()`. If observed recipes share a series, it has the worse value.
  * - The series of leadership terms and of lost locks start at 0, so that `increase()` sees a process's first event,
@@ -79,7 +79,7 @@ export class QuorateInstrumentation {
     registrations: new Set<Probe>(),
   };
   #config: QuorateInstrumentationConfig = {};
-  #tracer: Tracer | undefined;
+  #tracerProvider: TracerProvider | undefined;
   /** The meters of the last global provider and of the last other provider that `setMeterProvider()` was given. */
   readonly #meters = new Map<"global" | "other", Meter>();
   /** By meter, the function that leaves its recording. Empty while the instrumentation is disabled. */
@@ -105,7 +105,7 @@ export class QuorateInstrumentation {
   }
 
   setTracerProvider(provider: TracerProvider): void {
-    this.#tracer = provider.getTracer(scopeName, scopeVersion);
+    this.#tracerProvider = provider;
     if (this.#recordings.size > 0) this.#useProviders();
   }
 
@@ -230,7 +230,7 @@ export class QuorateInstrumentation {
     }
     const { requireParentSpan = false } = this.#config;
     this.#stopSpans?.();
-    this.#stopSpans = recordSpans(this.#tracer ?? trace.getTracer(scopeName, scopeVersion), { requireParentSpan });
+    this.#stopSpans = recordSpans({ provider: this.#tracerProvider ?? trace.getTracerProvider(), requireParentSpan });
   }
 }
 

@@ -1,13 +1,23 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { tracingChannel } from "node:diagnostics_channel";
-import { type Context, context, type Span, SpanKind, SpanStatusCode, type Tracer, trace } from "@opentelemetry/api";
+import {
+  type Context,
+  context,
+  type Span,
+  SpanKind,
+  SpanStatusCode,
+  type TracerProvider,
+  trace,
+} from "@opentelemetry/api";
 import type { WaitTrace } from "@quorate/core";
-import { isError, redactUrls } from "@quorate/core/internal";
-import { errorType, operationAttributes } from "./attributes.ts";
+import { isError, redactUrls, sharedState } from "@quorate/core/internal";
+import { errorType, operationAttributes, scopeName } from "./attributes.ts";
 import { attributeSharedWork, linksOf } from "./callers.ts";
 import { listen, subscribeToActions } from "./channels.ts";
+import { scopeVersion } from "./version.ts";
 
 export interface SpanOptions {
+  readonly provider: TracerProvider & { getDelegate?(): TracerProvider };
   /** Whether to trace requests only if there is an active span. */
   readonly requireParentSpan: boolean;
 }
@@ -20,12 +30,22 @@ interface Wait {
   readonly context: Context;
 }
 
+/** The recordings of the process, oldest first. */
+const recordings = sharedState("otel-spans", () => new Set<SpanOptions>());
+
+/** The global provider is a proxy, which can get its delegate at any time. */
+const targetOf = ({ provider }: SpanOptions): TracerProvider => provider.getDelegate?.() ?? provider;
+
 /**
  * Starts recording spans: one per request, and one per wait for a lock, which is the parent of that wait's requests.
+ * Of the recordings with one provider, only the oldest starts spans.
  *
  * @returns a function that stops the recording
  */
-export function recordSpans(tracer: Tracer, { requireParentSpan }: SpanOptions): () => void {
+export function recordSpans(options: SpanOptions): () => void {
+  const tracer = options.provider.getTracer(scopeName, scopeVersion);
+  recordings.add(options);
+  const withSameProvider = (): SpanOptions[] => [...recordings].filter((each) => targetOf(each) === targetOf(options));
   /**
    * The wait that the current code belongs to. OpenTelemetry's own context cannot carry it, because only a wrapping
    * function can set that.
@@ -33,7 +53,8 @@ export function recordSpans(tracer: Tracer, { requireParentSpan }: SpanOptions):
   const current = new AsyncLocalStorage<Wait | undefined>();
   const activeWaits = new Set<Wait>();
 
-  const begin = (message: unknown): Wait => {
+  const begin = (message: unknown): Wait | undefined => {
+    if (withSameProvider()[0] !== options) return undefined;
     const { kind, path, client } = message as WaitTrace;
     const attributes = { "quorate.lease.kind": kind, "quorate.lease.path": path };
     const span = tracer.startSpan(`acquire ${kind}`, { kind: SpanKind.INTERNAL, attributes });
@@ -71,8 +92,10 @@ export function recordSpans(tracer: Tracer, { requireParentSpan }: SpanOptions):
   const stopOperations = subscribeToActions(
     "quorate:operation",
     (message) => {
+      const sharing = withSameProvider();
+      if (sharing[0] !== options) return undefined;
       const parent = parentContext();
-      if (requireParentSpan && trace.getSpan(parent) === undefined) return undefined;
+      if (sharing.every((each) => each.requireParentSpan) && trace.getSpan(parent) === undefined) return undefined;
       const path = typeof message.path === "string" ? redactUrls(message.path) : undefined;
       const attributes = { ...operationAttributes(message, undefined), "quorate.znode.path": path };
       return tracer.startSpan(message.op, { kind: SpanKind.CLIENT, attributes, links: linksOf(parent) }, parent);
@@ -85,6 +108,7 @@ export function recordSpans(tracer: Tracer, { requireParentSpan }: SpanOptions):
   );
 
   return () => {
+    recordings.delete(options);
     starting.unbindStore(current);
     stopWaits();
     stopEvents();
