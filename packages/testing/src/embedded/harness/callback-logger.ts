@@ -28,7 +28,10 @@ function print(message: string, error: Error | undefined): void {
 /** Tests cause faults on purpose, but a callback's own error is usually a bug or a failed assertion. */
 export function callbackLogger(onFailedAssertion: (error: Error) => void): Logger {
   const log = (message: string, { error }: { readonly error?: Error } = {}): void => {
-    if (isAssertionError(error)) onFailedAssertion(error);
+    // Discovery reports a filter's error as the cause of an invalid entry.
+    const isOfFilter = error instanceof QuorateError && error.message.endsWith("the filter threw an error");
+    const thrown = isOfFilter ? error.cause : error;
+    if (isAssertionError(thrown)) onFailedAssertion(thrown);
     print(message, error);
   };
   // Any other logger would receive a copy of the error, without Jest's `matcherResult`.
