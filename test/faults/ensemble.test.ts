@@ -178,6 +178,10 @@ describe.each(providers)("an ensemble of three, provider %s", (provider) => {
     expect(() => ensemble.member(0)).toThrow(/member 0 does not exist/);
   });
 
+  test("partition() rejects ids that separate no members", async () => {
+    for (const ids of [[], [1, 2, 3]]) await expect(ensemble.partition(ids)).rejects.toThrow("call heal()");
+  });
+
   test("directConnectString() lists the running members and bypasses the proxies", async () => {
     await ensemble.kill(1);
     const direct = await ensemble.directConnectString();

@@ -1,5 +1,6 @@
 import { InvalidArgumentError, UnsupportedError } from "@quorate/core";
 import { callOptionNames, checkOptions } from "@quorate/core/internal";
+import { checkPartition } from "../check-partition.ts";
 import { EnsembleError } from "../errors.ts";
 import { FaultProxy } from "../proxy/fault-proxy.ts";
 import { awaitMember, type Backend, type BackendMember, losingSide } from "./backend.ts";
@@ -208,17 +209,20 @@ export class ZooKeeperEnsemble implements AsyncDisposable {
    * other, and clients reach all members. The docker provider moves the minority side to another network, so those
    * members also lose their connections to each other and have to reconnect.
    *
+   * @throws InvalidArgumentError unless `ids` are some but not all members
    * @throws UnsupportedError if the provider cannot partition an ensemble with this configuration
    */
   async partition(ids: readonly number[]): Promise<void> {
     for (const id of ids) this.member(id);
+    checkPartition(ids, this.members.length);
     await this.#backend.partition(new Set(ids));
-    this.#lost = ids.length === 0 ? new Set() : losingSide(this.members, new Set(ids));
+    this.#lost = losingSide(this.members, new Set(ids));
   }
 
   /** Ends the partition. Proxies and paused or stopped members stay as they are. */
   async heal(): Promise<void> {
-    await this.partition([]);
+    await this.#backend.partition(new Set());
+    this.#lost = new Set();
   }
 
   /**

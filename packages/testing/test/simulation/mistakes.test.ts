@@ -55,3 +55,32 @@ test("partition() throws for an unknown member", () =>
     expect(() => ensemble.partition([1, 4])).toThrow(invalid("from 1 to 3, got 4"));
     expect(() => ensemble.partition([0])).toThrow(invalid("got 0"));
   }));
+
+test.each([[[]], [[1, 2, 3]], [[3, 1, 1, 2]]])("partition(%j) throws, because it separates no members", (ids) =>
+  simulate({ seed: 1 }, (world) => {
+    const ensemble = world.ensemble();
+    expect(() => ensemble.partition(ids)).toThrow(invalid("call heal()"));
+    ensemble.partition([1, 1, 2]);
+  }),
+);
+
+test.each(["clock-steps", "crash-loops"] as const)("faults() throws for %s if processes is empty", (kind) =>
+  simulate({ seed: 1 }, (world) => {
+    expect(() => world.faults({ kinds: ["outages", kind], processes: [] })).toThrow(invalid(kind));
+    // The default includes the processes that start later.
+    world.faults({ kinds: [kind] });
+  }),
+);
+
+test.each([1, 3])("faults() with no processes injects outages only into the %i servers", (members) =>
+  simulate({ seed: 1 }, async (world) => {
+    const ensemble = world.ensemble({ members });
+    const kill = vi.spyOn(ensemble, "kill");
+    const main = vi.fn<() => void>();
+    world.process("spared", main);
+    world.faults({ processes: [], every: "1s" });
+    await world.run("1m");
+    expect(kill).toHaveBeenCalled();
+    expect(main).toHaveBeenCalledOnce();
+  }),
+);
