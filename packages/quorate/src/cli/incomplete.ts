@@ -24,7 +24,7 @@ export function noPermission([first = "", ...others]: readonly string[]): string
   return `no permission to read ${safeLine(first)}${others.length === 0 ? "" : ` and ${others.length} more`}`;
 }
 
-/** Qualifies a line that says that nothing was found. @param incomplete the result of `reportIncomplete()` */
+/** Qualifies a line with totals, or one that says that nothing was found. @param incomplete the result of `reportIncomplete()` */
 export function noneFound(text: string, incomplete: number | undefined): string {
   return incomplete === undefined ? text : `incomplete: ${text}`;
 }

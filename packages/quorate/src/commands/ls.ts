@@ -1,5 +1,5 @@
 import type { Stat } from "@quorate/core";
-import { joinPath } from "@quorate/core/internal";
+import { catchNoAuth, joinPath } from "@quorate/core/internal";
 import type { Command } from "commander";
 import { type Connected, serverCommand, setConnectedAction } from "../cli/command.ts";
 import { reportIncomplete } from "../cli/incomplete.ts";
@@ -20,7 +20,7 @@ export function ls(): Command {
       name: "ls",
       arguments: [["[path]", "default /"]],
       summary: "List the children of a znode",
-      details: "With --recursive, skips znodes without read permission, and then exits with status 5.",
+      details: "With --long or --recursive, skips znodes without read permission, and then exits with status 5.",
       examples: [
         ["ls /services", "one name per line"],
         ["ls -l /services", "with kind, version, size, child count and modification time"],
@@ -39,10 +39,8 @@ export function ls(): Command {
       return printNames(run, names);
     }
     const unreadable: string[] = [];
-    const nodes =
-      recursive === true
-        ? await descendantsOf(run, path, (hidden) => void unreadable.push(hidden))
-        : await childrenOf(run, path);
+    const list = recursive === true ? descendantsOf : childrenOf;
+    const nodes = await list(run, path, (hidden) => void unreadable.push(hidden));
     const names = nodes.map(({ name }) => name);
     if (long === true) await printLong(run, nodes);
     else printNames(run, names);
@@ -78,12 +76,17 @@ async function printLong({ out }: Run, nodes: readonly Listed[]): Promise<void> 
   await out.table(["KIND", "VERSION", "BYTES", "CHILDREN", "MODIFIED", "NAME"], rows);
 }
 
-async function childrenOf({ client, signal }: Connected, path: string): Promise<readonly Listed[]> {
+async function childrenOf(
+  { client, signal }: Connected,
+  path: string,
+  onForbidden: (path: string) => void,
+): Promise<readonly Listed[]> {
   const names = (await client.children(path, { signal })).sort();
-  const stats = await inBatches(names, (name) => client.exists(joinPath(path, name), { signal }));
+  const stats = await inBatches(names, (name) => catchNoAuth(client.exists(joinPath(path, name), { signal })));
   return names.flatMap((name, index) => {
     const stat = stats[index];
-    return stat === undefined ? [] : { name, stat };
+    if (stat === "unreadable") onForbidden(joinPath(path, name));
+    return stat === undefined || stat === "unreadable" ? [] : { name, stat };
   });
 }
 

@@ -1,7 +1,10 @@
+import { catchNoAuth } from "@quorate/core/internal";
+import { ignoreNoNode } from "@quorate/core/recipe";
 import type { Ownership } from "@quorate/shards";
 import type { Command } from "commander";
 import { serverCommand, setConnectedAction } from "../cli/command.ts";
 import { ExitStatus } from "../cli/exit-status.ts";
+import { noneFound, reportIncomplete, type Unread } from "../cli/incomplete.ts";
 import type { Run } from "../cli/run.ts";
 import { safeLine } from "../cli/safe-text.ts";
 import { isoTime, timeOfDay, wallClockMs } from "../cli/time.ts";
@@ -19,7 +22,7 @@ export function shards(): Command {
       arguments: [["<path>", "a shard group, or an ancestor of groups"]],
       summary: "Show the owner of each shard",
       details:
-        "Ownership is read from the members' leases. For an ancestor of groups, shows one row for each. Exits with status 1 if no shard has an owner.",
+        "Ownership is read from the members' leases. For an ancestor of groups, shows one row for each. Exits with status 1 if no shard has an owner, or with 5 if a directory is unreadable.",
       examples: [
         ["shards /shards/orders", "list each member's shards, and unassigned shards"],
         ["shards /shards", "one row per group"],
@@ -32,16 +35,34 @@ export function shards(): Command {
     const { listShardGroups } = await import("./listings/shard-groups.ts");
     const listed = await listShardGroups(run, path, watch === true);
     if (listed !== false) return listed;
-    const { readOwnership, watchOwnership } = await import("@quorate/shards");
+    const { watchOwnership } = await import("@quorate/shards");
     const { client, out, signal } = run;
-    if (watch !== true) return await show(run, path, await readOwnership(client, path, { signal }));
+    if (watch !== true) return await show(run, path);
     out.note(`watching the shards of ${safeLine(path)}; press Ctrl-C to stop`);
     return await out.withoutProgress(printOwnershipChanges(run, watchOwnership(client, path, { signal })));
   });
 }
 
-async function show(run: Connected, path: string, ownership: Ownership): Promise<number> {
+/** The owners that are readable. The count is omitted if a znode is not, so that no shard looks unassigned. */
+async function readOwners({ client, signal }: Connected, path: string): Promise<Ownership & Unread> {
+  const { readOwnership } = await import("@quorate/shards");
+  const read = await catchNoAuth(readOwnership(client, path, { signal }));
+  // The count is also undefined if the directory of the members is unreadable.
+  if (read !== "unreadable" && read.count !== undefined) return { ...read, unreadable: [] };
+  const { scanItems } = await import("@quorate/inspector/parts");
+  const scan = await ignoreNoNode(scanItems(client, path, { signal }));
+  const group = scan?.items.filter((item) => item.kind === "shards").find((item) => item.path === path);
+  const owners = Object.entries(group?.owners ?? {}).map(([shard, { id, path: at, unreadable }]) => {
+    const fencingToken = unreadable === true ? undefined : scan?.tree.get(at)?.stat.czxid;
+    return { shard: Number(shard), id, fencingToken: fencingToken ?? -1n };
+  });
+  return { count: undefined, owners: read === "unreadable" ? owners : read.owners, unreadable: scan?.unreadable ?? [] };
+}
+
+async function show(run: Connected, path: string): Promise<number> {
   const { out } = run;
+  const ownership = await readOwners(run, path);
+  const incomplete = reportIncomplete(out, ownership);
   const { count, owners } = ownership;
   const shares = sharesIn(ownership);
   const free = shares.get(unassigned) ?? [];
@@ -50,13 +71,13 @@ async function show(run: Connected, path: string, ownership: Ownership): Promise
   if (out.isJson) {
     out.result({ path, ...existsJson(idle), count: count ?? null, owners, free }, () => {});
   } else if (owners.length === 0) {
-    out.line("no shards are assigned");
+    out.line(noneFound("no shards are assigned", incomplete));
   } else {
     const rows = [...shares].map(([id, own]) => [safeLine(id as string), String(own.length), inRanges(own)]);
     await out.table(["MEMBER", "COUNT", "SHARDS"], rows);
     if (free.length > 0) out.line(`unassigned: ${inRanges(free)}`);
   }
-  return owners.length === 0 ? ExitStatus.no : ExitStatus.ok;
+  return incomplete ?? (owners.length === 0 ? ExitStatus.no : ExitStatus.ok);
 }
 
 /** Prints a line for each member whose shards have changed. */

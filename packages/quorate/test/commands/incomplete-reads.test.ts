@@ -25,6 +25,7 @@ zookeeperForFile(async (zookeeper) => {
 });
 
 test.for([
+  ["ls -l", "queue"],
   ["ls -R", "/mixed/queue"],
   ["ls -lR", "/mixed/queue"],
   ["tree", "queue"],
@@ -40,6 +41,55 @@ test.for([
       stderr: "warning: no permission to read /mixed/secret\n",
     });
   }
+});
+
+/** Expects text and JSON that contain `shown`, a warning that names the hidden znode, and status 5. */
+async function expectReadablePart(args: readonly string[], hidden: string, shown: string): Promise<void> {
+  await client.setAcl(hidden, creatorAcl);
+  for (const flags of [[], ["--json"]]) {
+    expect(await call([...args, ...flags], server)).toEqual({
+      status: 5,
+      stdout: expect.stringContaining(shown),
+      stderr: `warning: no permission to read ${hidden}\n`,
+    });
+  }
+}
+
+test.for([
+  ["items", "dead"],
+  ["items/*", "ready"],
+  ["claims", "ready"],
+  ["claims/*", "ready"],
+  ["failed", "ready"],
+  ["failed/*", "ready"],
+  ["details/*", "dead"],
+] as const)("queue list prints a queue's other items, and exits with 5, if %s is unreadable", async ([part, shown]) => {
+  const queue = new Queue(client, `/partly-${part.replace("/*", "-child")}`);
+  await queue.putMany(["dead-job", "claimed-job", "ready-job"]);
+  await (await queue.take()).deadLetter({ reason: "invalid" });
+  await queue.take();
+  const directory = `${queue.path}/${part.replace("/*", "")}`;
+  const [first] = (await client.children(directory)).sort();
+  const hidden = part.endsWith("*") ? `${directory}/${first}` : directory;
+  await expectReadablePart(["queue", "list", queue.path], hidden, `${shown}-job`);
+  expect((await call(["queue", "list", queue.path], server)).stdout).toMatch(/^incomplete: \d ready/);
+});
+
+test.for(["1", "members"])("shards prints a group's owners, and exits with 5, if %s is unreadable", async (name) => {
+  const path = `/group-${name}`;
+  for (const shard of [0, 1])
+    await client.create(`${path}/${shard}/_c_x-shard-`, `owner-${shard}`, {
+      mode: "ephemeral-sequential",
+      parents: true,
+    });
+  await client.create(`${path}/members`);
+  await expectReadablePart(["shards", path], `${path}/${name}`, "owner-0");
+});
+
+test("config history prints the other versions, and exits with status 5, if one is unreadable", async () => {
+  for (const name of ["first", "second", "third"]) await call(["config", "set", "/config/app", `["${name}"]`], server);
+  const [, second] = (await client.children("/config/.history/app")).sort();
+  await expectReadablePart(["config", "history", "/config/app"], `/config/.history/app/${second}`, "first");
 });
 
 test("leader exits with status 5 if the leader's znode is unreadable", async () => {

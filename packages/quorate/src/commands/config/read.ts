@@ -2,6 +2,8 @@ import type { KeptVersion } from "@quorate/config";
 import { parseProblem, storedFormats } from "@quorate/inspector/parts";
 import type { Command } from "commander";
 import { serverCommand, setConnectedAction } from "../../cli/command.ts";
+import { reportIncomplete } from "../../cli/incomplete.ts";
+import { readablePart } from "../../cli/readable-part.ts";
 import { safeLine } from "../../cli/safe-text.ts";
 import { requireStat } from "../../cli/stat.ts";
 import { timeOfDay } from "../../cli/time.ts";
@@ -87,16 +89,18 @@ export function configHistory(): Command {
       name: "history",
       arguments: [["<path>", ""]],
       summary: "List the stored versions, newest first",
-      details: "Includes versions written by this command and by applications that keep a history.",
+      details:
+        "Includes versions written by this command and by applications that keep a history. Exits with status 5 if one is unreadable.",
       examples: [["config history /config/app", "time, author and text of each version"]],
     },
     addConfigOptions,
   );
   return setConnectedAction<[string], ConfigOptions>(command, async ({ client, out, signal }, [path], options) => {
     await requireConfigOrHistory(client, path, signal);
-    await using watcher = await openConfig(client, path, options, { signal, fallback: "", isLenient: true });
+    const unreadable: string[] = [];
+    const reader = readablePart(client, unreadable);
+    await using watcher = await openConfig(reader, path, options, { signal, fallback: "", isLenient: true });
     const versions = await watcher.history({ signal });
-    if (out.isJson) return out.result(versions.map(json), () => {});
     const rows = versions.map(({ version, time, author, rollbackOf, value }) => [
       String(version),
       time.toISOString(),
@@ -104,7 +108,9 @@ export function configHistory(): Command {
       rollbackOf === undefined ? "" : `as ${versions.find(({ mzxid }) => mzxid === rollbackOf)?.version ?? rollbackOf}`,
       safeLine(value?.slice(0, 60) ?? "").slice(0, 60),
     ]);
-    await out.table(["VERSION", "TIME", "AUTHOR", "ROLLBACK", "TEXT"], rows);
+    if (out.isJson) out.result(versions.map(json), () => {});
+    else await out.table(["VERSION", "TIME", "AUTHOR", "ROLLBACK", "TEXT"], rows);
+    return reportIncomplete(out, { unreadable });
   });
 }
 

@@ -2,7 +2,9 @@ import { hex } from "@quorate/core/internal";
 import type { FailedItem, ListedItem, SeenItem } from "@quorate/sync";
 import type { Command } from "commander";
 import { serverCommand, setConnectedAction } from "../../cli/command.ts";
+import { noneFound, reportIncomplete } from "../../cli/incomplete.ts";
 import { parseCount } from "../../cli/option-values.ts";
+import { readablePart } from "../../cli/readable-part.ts";
 import { jsonData, previewData, safeLine } from "../../cli/safe-text.ts";
 import { formatDuration, isoTime, wallClockMs } from "../../cli/time.ts";
 import { existsJson, noteIdlePath } from "../listings/idle-path.ts";
@@ -18,7 +20,7 @@ export function listQueue(): Command {
       arguments: [["<path>", "a queue, or an ancestor of queues"]],
       summary: "List ready, claimed and dead-lettered items",
       details:
-        "Does not change the queue. Lists claimed items first, then the others in delivery order, then the dead-lettered items with their reasons. Long data is shortened; --json prints all of it. A missing path has no items and is not an error, because the servers delete idle queues.",
+        "Does not change the queue. Lists claimed items first, then the others in delivery order, then the dead-lettered items with their reasons. Long data is shortened; --json prints all of it. A missing path has no items and is not an error, because the servers delete idle queues. Exits with status 5 if a znode is unreadable.",
       examples: [
         ["queue list /queues/mail", "counts, and the first items"],
         ["queue list /queues", "one row per queue"],
@@ -39,24 +41,28 @@ export function listQueue(): Command {
     const listed = await listQueues(run, path);
     if (listed !== false) return listed;
     const { Queue } = await import("@quorate/sync");
-    const queue = new Queue<Uint8Array>(client, path, { codec: "bytes" });
+    const unreadable: string[] = [];
+    const queue = new Queue<Uint8Array>(readablePart(client, unreadable), path, { codec: "bytes" });
     await client.sync(path, { signal });
     const stats = await queue.stats({ signal });
     const [items, failed] =
       limit === 0 ? [[], []] : [await queue.list({ limit, signal }), await queue.failed.list({ limit, signal })];
     const { ready, delayed, claimed, failed: deadLettered } = stats;
     const idle = ready + delayed + claimed + deadLettered === 0 ? await noteIdlePath(run, path, "queues") : undefined;
+    const incomplete = reportIncomplete(out, { unreadable });
     // A missing path is not an error, because monitoring would fail whenever the servers delete a drained queue.
     if (out.isJson) {
       const json = { path, ...existsJson(idle), stats, items: items.map(listedJson), failed: failed.map(failedJson) };
-      return out.result(json, () => {});
+      out.result(json, () => {});
+      return incomplete;
     }
     if (idle !== undefined) return out.line(`no items at or below ${safeLine(path)}`);
-    out.line(`${ready} ready, ${delayed} delayed, ${claimed} claimed, ${deadLettered} failed`);
+    out.line(noneFound(`${ready} ready, ${delayed} delayed, ${claimed} claimed, ${deadLettered} failed`, incomplete));
     const rows = [...items.map((item) => row(stateOf(item), item)), ...failed.map(failedRow)];
     const head = ["STATE", "ATTEMPTS", "ITEM", "JOB", "DATA", ...(failed.length > 0 ? ["REASON"] : [])];
     if (rows.length > 0) await out.table(head, rows);
     if (limit > 0 && deadLettered > limit) out.note(`${deadLettered - limit} more failed; raise --limit to list them`);
+    return incomplete;
   });
 }
 
