@@ -1,6 +1,7 @@
 import { readFile, stat } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { connect } from "@quorate/core";
+import { Queue } from "@quorate/sync";
 import type { EmbeddedServer } from "@quorate/testing";
 import { describe, expect, inject, test } from "vitest";
 import { isInstalled } from "../../scripts/environment/packages.mjs";
@@ -8,7 +9,7 @@ import { eventually } from "../support/eventually.ts";
 import { RunningProcess } from "../support/process/running-process.ts";
 import { ownPath } from "../support/servers/own-path.ts";
 import { zookeeperForFile } from "../support/zookeeper.ts";
-import { QuorateProcess, quorate } from "./support/quorate.ts";
+import { bin, QuorateProcess, quorate } from "./support/quorate.ts";
 
 let server: EmbeddedServer;
 let options: { readonly connect: string };
@@ -28,6 +29,25 @@ const lines = (...all: readonly string[]): string => all.map((line) => `${line}\
 test("the help and completion list the shell command", async () => {
   expect((await quorate(["--help"])).stdout).toMatch(/^ +shell /m);
   expect((await quorate(["complete", "--", "she"])).stdout).toMatch(/^shell\t/m);
+});
+
+test("check in a shell advises commands for its prompt, and a pipeline with its connection options", async () => {
+  await using client = await connect(server.connectString);
+  const queue = new Queue(client, "/anna's | jobs");
+  await queue.put(1);
+  await client.create(`${queue.path}/items/stray`, "2");
+  // The environment names another tree, so a command works only with the shell's servers.
+  const env = { QUORATE_CONNECT: `${server.connectString}/elsewhere`, NODE: process.execPath, BIN: bin };
+  const inShell = (line: string) => quorate(["shell", "--connect", server.connectString], { env, input: lines(line) });
+  const { stdout } = await inShell(`check "${queue.path}"`);
+  const [pipeline = "", remove = ""] = Array.from(stdout.matchAll(/ '((?:\\.|[^'\\])*)'/g), ([, line]) => line);
+
+  const script = `quorate() { "$NODE" "$BIN" "$@"; }; ${pipeline}`;
+  expect(await new RunningProcess("/bin/sh", ["-c", script], { env }).result).toMatchObject({ status: 0 });
+  expect(await inShell(remove)).toMatchObject({ status: 0 });
+  expect(stdout).toContain("Run the pipeline outside this shell.");
+  expect(await client.exists(`${queue.path}/items/stray`)).toBeUndefined();
+  expect((await queue.list()).map(({ value }) => value)).toEqual([1, 2]);
 });
 
 describe("shell with piped input", () => {

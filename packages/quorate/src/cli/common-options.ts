@@ -16,8 +16,10 @@ export function givenOptions(command: Command, options: readonly Option[] = comm
 }
 
 /** The words that give another command the servers and the identity of this one. */
-export function givenConnectionOptions(command: Command): string[] {
-  return givenOptions(command, addConnectionOptions(new Command()).options);
+export function givenConnectionOptions(command: Command): readonly string[] {
+  return (
+    enclosingShell.getStore()?.connectionWords ?? givenOptions(command, addConnectionOptions(new Command()).options)
+  );
 }
 
 /** Returns the index of the command name, or `words.length` if there is none. */

@@ -12,6 +12,8 @@ export interface ConnectContext {
 export interface EnclosingShell {
   /** Returns the shell's client, or a new one if the session was lost. */
   readonly connected: (by: ConnectContext) => Promise<Client>;
+  /** The connection options on the shell's command line. */
+  readonly connectionWords?: readonly string[];
   /** The exit status for the last signal that a command received. The command itself may still succeed. */
   signalStatus?: number;
 }

@@ -2,6 +2,7 @@ import type { Checked, Problem } from "@quorate/inspector/parts";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { serverCommand, setConnectedAction } from "../../cli/command.ts";
 import { givenConnectionOptions } from "../../cli/common-options.ts";
+import { enclosingShell } from "../../cli/enclosing-shell.ts";
 import { ExitStatus, UsageError } from "../../cli/exit-status.ts";
 import { parseDuration, parsePositive } from "../../cli/option-values.ts";
 import type { Output } from "../../cli/output.ts";
@@ -93,9 +94,16 @@ export function check(): Command {
     );
     const problems = [...serverProblems(servers).filter(({ code }) => !ignore.includes(code)), ...checked.problems];
     const given = givenConnectionOptions(command);
-    const advised = problems.map((problem) => ({ ...problem, advice: withOptions(problem.advice, given) }));
+    const advised = problems.map((problem) => ({ ...problem, advice: withOptions(forPrompt(problem.advice), given) }));
     return report(out, path, { ...checked, problems: advised });
   });
+}
+
+/** A line of `quorate shell` has no program name, and cannot be a pipeline. Arguments have ' and | escaped. */
+function forPrompt(advice: string): string {
+  if (enclosingShell.getStore() === undefined) return advice;
+  const text = advice.replace(/(?<= ')quorate (?=(?:\\.|[^\\|'])*')/g, "");
+  return text.includes(" | ") ? `${text} Run the pipeline outside this shell.` : text;
 }
 
 function addExcluded(path: string, paths: readonly string[] = []): readonly string[] {

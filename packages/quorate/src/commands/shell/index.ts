@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 import { serverCommand, setAction } from "../../cli/command.ts";
+import { givenConnectionOptions } from "../../cli/common-options.ts";
 import type { ConnectionOptions } from "../../cli/connection.ts";
 import type { CommandGroup } from "../../cli/program.ts";
 
@@ -24,7 +25,7 @@ export function shell(groups: readonly CommandGroup[]): Command {
   );
   return setAction<[], Options>(command, async (run, _args, options) => {
     const { Interpreter, runScript } = await import("./interpreter.ts");
-    const interpreter = new Interpreter(options, groups);
+    const interpreter = new Interpreter(options, groups, givenConnectionOptions(command));
     await interpreter.connected(run);
     try {
       if (!process.stdin.isTTY || !process.stdout.isTTY) return await runScript(run, interpreter);
