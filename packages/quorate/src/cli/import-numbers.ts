@@ -6,7 +6,7 @@
  */
 
 import { type Client, NoAuthError, TooLargeError } from "@quorate/core";
-import { chrootOf, joinPath, nextSequence, parentPath } from "@quorate/core/internal";
+import { chrootOf, groupBy, joinPath, nextSequence, parentPath } from "@quorate/core/internal";
 import { kafkaNamesDirectory } from "@quorate/inspector/parts";
 import { UsageError } from "./exit-status.ts";
 import { sequenceNumberOf } from "./export-format.ts";
@@ -44,12 +44,8 @@ const nameOf = ({ kind, path }: Advance): string => `the ${kind} of ${safeLine(p
  */
 export function planNumbers(client: Client, steps: readonly ImportStep[], options: NumberOptions): Advance[] {
   const byPath = new Map(steps.map((step) => [step.path, step]));
-  const children = new Map<string, ImportStep[]>();
-  for (const step of steps.filter(({ path }) => path !== "/")) {
-    const siblings = children.get(parentPath(step.path));
-    if (siblings === undefined) children.set(parentPath(step.path), [step]);
-    else siblings.push(step);
-  }
+  const belowRoot = steps.filter(({ path }) => path !== "/");
+  const children = groupBy(belowRoot, ({ path }) => parentPath(path)) as Map<string, ImportStep[]>;
   const advances = [
     ...[...children].flatMap(([path, below]) => countersOf(client, path, byPath.get(path), below, options.warn)),
     ...steps.flatMap((step) => versionOf(step, byPath)),

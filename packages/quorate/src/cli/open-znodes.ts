@@ -1,7 +1,6 @@
 import {
   type Acl,
   type Client,
-  ConnectionLossError,
   type ConnectOptions,
   type Driver,
   InvalidArgumentError,
@@ -12,7 +11,7 @@ import {
   wireDriver,
 } from "@quorate/core";
 import { errorFromServer } from "@quorate/core/driver";
-import { catchNoAuth, hasUnknownOutcome, parentPath } from "@quorate/core/internal";
+import { asNotApplied, catchNoAuth, parentPath } from "@quorate/core/internal";
 import { ignoreNoNode } from "@quorate/core/recipe";
 import { CreateMode, type MultiOperation, type Operation } from "@quorate/protocol";
 
@@ -100,6 +99,7 @@ export class OpenZnodeGuard {
       lastWaiting = waiting;
       return turn.then(
         ({ response }) => response,
+        // A check writes nothing, so the client can send the request again after a lost response.
         (error: unknown) => Promise.reject(asNotApplied(error)),
       );
     };
@@ -181,10 +181,4 @@ async function failAfterDryRun(send: Send, operation: Operation, rejection: Erro
       throw operation.op === "multi" ? error : errorFromServer(error.serverCode, { path: error.path });
   }
   throw rejection;
-}
-
-/** Neither a check nor a dry run writes anything, so the client can send the request again after a lost response. */
-function asNotApplied(error: unknown): unknown {
-  if (!(error instanceof ConnectionLossError && hasUnknownOutcome(error))) return error;
-  return new ConnectionLossError(error.message, { outcome: "not-applied", cause: error });
 }

@@ -3,7 +3,7 @@
  *
  * @module
  */
-import { type Client, NoAuthError, NoNodeError } from "@quorate/core";
+import { type Client, NoAuthError, NoNodeError, parseConnectString, serversOfService } from "@quorate/core";
 import { queryServer } from "../../ensemble/ensemble-member.ts";
 import type { Leak } from "../leaks.ts";
 
@@ -15,8 +15,10 @@ const warnedServers = new Set<string>();
  * watches. `ephemerals` is undefined if a member's `4lw.commands.whitelist` lacks `dump`.
  */
 export async function queryLeaks(connectString: string): Promise<{ watches: Leak[]; ephemerals: Leak[] | undefined }> {
+  const { servers, service } = parseConnectString(connectString);
+  const members = service === undefined ? servers : await serversOfService(service);
   const ask = (word: string): Promise<string[]> =>
-    Promise.all(serversOf(connectString).map((server) => queryServer(server, word, 5000)));
+    Promise.all(members.map((server) => queryServer(server, word, 5000)));
   const [watches, dumps] = await Promise.all([ask("wchc"), ask("dump")]);
   if (watches.some(isRefusal) && !warnedServers.has(connectString)) {
     warnedServers.add(connectString);
@@ -49,14 +51,6 @@ export async function findEphemerals(client: Client, root: string): Promise<Leak
 
 function isRefusal(response: string): boolean {
   return /^\w+ is not executed because/.test(response);
-}
-
-/** Parses `host:port,host:port`. */
-function serversOf(connectString: string): { host: string; port: number }[] {
-  return connectString.split(",").map((server) => {
-    const { hostname, port } = new URL(`zookeeper://${server.trim()}`);
-    return { host: hostname.replace(/^\[|\]$/g, ""), port: port === "" ? 2181 : Number(port) };
-  });
 }
 
 /** Parses a response that has one line per session, followed by its paths, each indented by a tab. */
