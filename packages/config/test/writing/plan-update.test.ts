@@ -42,6 +42,12 @@ test("edit() decodes the stored document once", async () => {
   expect(decode.mock.calls.filter(([data]) => String(data) === "size: 1\n")).toHaveLength(1);
 });
 
+test("update() decodes the edited document once", async () => {
+  using decode = vi.spyOn(ConfigFormat.prototype, "decode");
+  expect(await updated("yaml", "size: 1\n", (draft) => void draft.size++, z.unknown())).toBe("size: 2\n");
+  expect(decode.mock.calls.filter(([data]) => String(data) === "size: 2\n")).toHaveLength(1);
+});
+
 test("update() names the depth limit if the result would overflow the stack", async () => {
   let deep = {};
   for (let depth = 0; depth < 20_000; depth++) deep = { deep };

@@ -57,7 +57,8 @@ export async function planEdit<Value>(
   rules: UpdateRules = {},
 ): Promise<Plan<Value>> {
   const plan = await planUpdate(untyped, syntax, node, change, { ...rules, op: "edit" });
-  const written = await validated(typed, plan.kind === "write" ? plan.written.data : node?.data, "edit");
+  const data = (plan.kind === "write" ? plan.written.data : node?.data) ?? new Uint8Array();
+  const written = validated(typed, data, await typed.format.read(data), "edit");
   return plan.kind === "write" ? { kind: "write", written } : { kind: "keep", stat: plan.stat, value: written.value };
 }
 
@@ -230,10 +231,8 @@ async function planMerge<Value>(
     if (syntax === undefined) await typed.assertKeepsEntries(node, after.value, encoded, op, value);
     return { kind: "write", written: encoded };
   }
-  const text = await edited(format, syntax, data, stored, after.value).catch(reject);
-  // `edited()` has just decoded the text, and `planEdit()` validates it.
-  const written = op === "edit" ? { data: text, value: after.value as Value } : await validated(typed, text, op);
-  return { kind: "write", written };
+  const { data: text, decoded } = await edited(format, syntax, data, stored, after.value).catch(reject);
+  return { kind: "write", written: validated(typed, text, await format.readDecoded(text, decoded), op) };
 }
 
 function isUntouched(root: DraftPart, next: unknown): boolean {
@@ -269,13 +268,13 @@ function summaryOf(error: unknown, editsStoredForm: boolean): string {
   return `cannot tell what to store; ${useEdit}`;
 }
 
-async function validated<Value>(
+/** @param result what readers get for the data */
+function validated<Value>(
   typed: TypedValue<Value>,
-  bytes: Uint8Array | null | undefined,
+  data: Uint8Array,
+  result: DecodeResult<Value>,
   op: string,
-): Promise<EncodedValue<Value>> {
-  const data = bytes ?? new Uint8Array();
-  const result = await typed.format.read(data);
+): EncodedValue<Value> {
   if (result.kind === "missing") throw new TypeError("cannot edit an empty document");
   if (result.kind === "invalid") throw typed.invalidError("the value is invalid", result, op);
   return { data, value: result.value };

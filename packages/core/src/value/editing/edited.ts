@@ -1,5 +1,5 @@
 import { nextImmediate } from "../../time/timers.ts";
-import { type Format } from "../format.ts";
+import { type DecodeResult, type Format } from "../format.ts";
 import { decompress } from "../gzip.ts";
 import { withShortIntegers } from "../long-integers.ts";
 import { utf8 } from "../utf8.ts";
@@ -30,6 +30,7 @@ export async function yieldIfLarge(data: Uint8Array | null | undefined): Promise
 /**
  * Edits a document that decodes to `before` so that it decodes to `after`.
  *
+ * @returns the new document, and what it decodes to
  * @throws EditError
  */
 export async function edited(
@@ -38,7 +39,7 @@ export async function edited(
   data: Uint8Array,
   before: unknown,
   after: unknown,
-): Promise<Uint8Array> {
+): Promise<{ readonly data: Uint8Array; readonly decoded: DecodeResult<unknown> }> {
   const tried = new Set<string>();
   let [cause, difference]: [string | undefined, Path] = [undefined, []];
   for (const strategy of strategies) {
@@ -51,7 +52,7 @@ export async function edited(
     const reading = await format.decode(result);
     await yieldIfLarge(result);
     const found = reading.kind === "value" ? differenceInDigits(reading.value, after) : [];
-    if (found === undefined) return result;
+    if (found === undefined) return { data: result, decoded: reading };
     difference = found;
     cause = reading.kind === "value" ? aliasCause(text, syntax.locate(text), found) : syntax.brokenAlias?.(text);
   }
