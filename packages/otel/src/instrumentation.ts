@@ -79,12 +79,13 @@ export class QuorateInstrumentation {
     registrations: new Set<Probe>(),
   };
   #config: QuorateInstrumentationConfig = {};
-  #tracerProvider: TracerProvider | undefined;
+  readonly #tracerProviders = new Map<"global" | "other", TracerProvider>();
   /** The meters of the last global provider and of the last other provider that `setMeterProvider()` was given. */
   readonly #meters = new Map<"global" | "other", Meter>();
   /** By meter, the function that leaves its recording. Empty while the instrumentation is disabled. */
   readonly #recordings = new Map<Meter, () => void>();
-  #stopSpans: (() => void) | undefined;
+  /** By tracer provider, the function that stops its spans. */
+  readonly #spanRecordings = new Map<TracerProvider, () => void>();
 
   constructor(config: QuorateInstrumentationConfig = {}) {
     this.setConfig(config);
@@ -99,13 +100,19 @@ export class QuorateInstrumentation {
   /** Removes this instrumentation's subscriptions and observations from the export. */
   disable(): void {
     for (const leave of this.#recordings.values()) leave();
-    this.#stopSpans?.();
+    for (const stop of this.#spanRecordings.values()) stop();
     this.#recordings.clear();
-    this.#stopSpans = undefined;
+    this.#spanRecordings.clear();
   }
 
+  /**
+   * Replaces the previous providers, except that the global provider joins another one. A registration without a
+   * provider passes the global one, so it never ends an export.
+   */
   setTracerProvider(provider: TracerProvider): void {
-    this.#tracerProvider = provider;
+    const isGlobal = provider === trace.getTracerProvider();
+    if (!isGlobal) this.#tracerProviders.clear();
+    this.#tracerProviders.set(isGlobal ? "global" : "other", provider);
     if (this.#recordings.size > 0) this.#useProviders();
   }
 
@@ -215,23 +222,30 @@ export class QuorateInstrumentation {
     return addRegistrationProbe(this.#probed.registrations, registration);
   }
 
-  /** Keeps the recording of a meter that stays, so that the requests and waits in flight are still measured. */
   #useProviders(): void {
     const meters = this.#meters.size > 0 ? [...this.#meters.values()] : [metrics.getMeter(scopeName, scopeVersion)];
-    for (const [meter, leave] of this.#recordings) {
-      if (meters.includes(meter)) continue;
-      leave();
-      this.#recordings.delete(meter);
-    }
-    for (const meter of meters) {
-      if (this.#recordings.has(meter)) continue;
-      const measured = { observed: this.#observed, probed: this.#probed, pathOf: guardedPath(this.#config) };
-      this.#recordings.set(meter, joinRecording(meter, measured));
-    }
+    recordTo(meters, this.#recordings, (meter) =>
+      joinRecording(meter, { observed: this.#observed, probed: this.#probed, pathOf: guardedPath(this.#config) }),
+    );
+    const providers =
+      this.#tracerProviders.size > 0 ? [...this.#tracerProviders.values()] : [trace.getTracerProvider()];
     const { requireParentSpan = false } = this.#config;
-    this.#stopSpans?.();
-    this.#stopSpans = recordSpans({ provider: this.#tracerProvider ?? trace.getTracerProvider(), requireParentSpan });
+    recordTo(providers, this.#spanRecordings, (provider) => recordSpans({ provider, requireParentSpan }));
   }
+}
+
+/** Keeps the recording of a target that stays, so that the requests and waits in flight are still recorded. */
+function recordTo<Target>(
+  targets: readonly Target[],
+  recordings: Map<Target, () => void>,
+  start: (target: Target) => () => void,
+): void {
+  for (const [target, stop] of recordings) {
+    if (targets.includes(target)) continue;
+    stop();
+    recordings.delete(target);
+  }
+  for (const target of targets) if (!recordings.has(target)) recordings.set(target, start(target));
 }
 
 /** Compares the class's name, because each copy of `@opentelemetry/api` has its own no-op meter. */

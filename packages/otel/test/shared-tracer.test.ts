@@ -87,3 +87,32 @@ it("requireParentSpan applies only while all instrumentations of the tracer prov
   await client.exists("/");
   expect(named("exists")).toHaveLength(1);
 });
+
+it("a second registration without a tracer provider does not end the spans of the first", async () => {
+  const [own, global] = [tracing(), tracing()];
+  registerInstrumentations({ instrumentations: [register(own.provider)] });
+  await client.exists("/");
+  trace.setGlobalTracerProvider(global.provider);
+  await client.exists("/");
+  expect([own.named("exists").length, global.named("exists").length]).toEqual([2, 1]);
+});
+
+it("a registration with a tracer provider replaces the global one", async () => {
+  const [own, global] = [tracing(), tracing()];
+  trace.setGlobalTracerProvider(global.provider);
+  register().setTracerProvider(own.provider);
+  await client.exists("/");
+  expect([own.named("exists").length, global.named("exists").length]).toEqual([1, 0]);
+});
+
+it("a second registration with the same tracer provider keeps the span of a wait in progress", async () => {
+  const { provider, named } = tracing();
+  const held = await new Mutex(client, "/lock").acquire();
+  const instrumentation = register(provider);
+  const waiting = new Mutex(client, "/lock").acquire();
+  await eventually(async () => (await client.children("/lock")).length === 2);
+  registerInstrumentations({ instrumentations: [instrumentation], tracerProvider: provider });
+  await held.release();
+  await (await waiting).release();
+  expect(named("acquire lock")).toHaveLength(1);
+});
