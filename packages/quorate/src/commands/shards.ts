@@ -1,4 +1,4 @@
-import { catchNoAuth } from "@quorate/core/internal";
+import { catchNoAuth, joinPath } from "@quorate/core/internal";
 import { ignoreNoNode } from "@quorate/core/recipe";
 import type { Ownership } from "@quorate/shards";
 import type { Command } from "commander";
@@ -47,8 +47,13 @@ export function shards(): Command {
 async function readOwners({ client, signal }: Connected, path: string): Promise<Ownership & Unread> {
   const { readOwnership } = await import("@quorate/shards");
   const read = await catchNoAuth(readOwnership(client, path, { signal }));
-  // The count is also undefined if the directory of the members is unreadable.
-  if (read !== "unreadable" && read.count !== undefined) return { ...read, unreadable: [] };
+  if (read !== "unreadable") {
+    // The count is also undefined if the directory of the members is unreadable.
+    const members = joinPath(path, "members");
+    const isDenied =
+      read.count === undefined && (await ignoreNoNode(catchNoAuth(client.get(members, { signal })))) === "unreadable";
+    return { ...read, unreadable: isDenied ? [members] : [] };
+  }
   const { scanItems } = await import("@quorate/inspector/parts");
   const scan = await ignoreNoNode(scanItems(client, path, { signal }));
   const group = scan?.items.filter((item) => item.kind === "shards").find((item) => item.path === path);
@@ -56,7 +61,7 @@ async function readOwners({ client, signal }: Connected, path: string): Promise<
     const fencingToken = unreadable === true ? undefined : scan?.tree.get(at)?.stat.czxid;
     return { shard: Number(shard), id, fencingToken: fencingToken ?? -1n };
   });
-  return { count: undefined, owners: read === "unreadable" ? owners : read.owners, unreadable: scan?.unreadable ?? [] };
+  return { count: undefined, owners, unreadable: scan?.unreadable ?? [] };
 }
 
 async function show(run: Connected, path: string): Promise<number> {

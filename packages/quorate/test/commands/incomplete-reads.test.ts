@@ -72,7 +72,37 @@ test.for([
   const [first] = (await client.children(directory)).sort();
   const hidden = part.endsWith("*") ? `${directory}/${first}` : directory;
   await expectReadablePart(["queue", "list", queue.path], hidden, `${shown}-job`);
-  expect((await call(["queue", "list", queue.path], server)).stdout).toMatch(/^incomplete: \d ready/);
+  expect((await call(["queue", "list", queue.path], server)).stdout).toMatch(/^incomplete: \d (ready|queued)/);
+});
+
+test.for([
+  ["claims", "unknown", "1 queued, 0 failed"],
+  ["claims/*", "claimed", "0 ready, 0 delayed, 1 claimed, 0 failed"],
+] as const)("queue list does not show a claimed item as ready if %s is unreadable", async ([part, state, totals]) => {
+  const queue = new Queue(client, `/hidden-claim-${state}`);
+  await queue.put("job");
+  const { id } = await queue.take();
+  await client.setAcl(`${queue.path}/${part.replace("*", id)}`, creatorAcl);
+  const [first, , row] = (await call(["queue", "list", queue.path], server)).stdout.split("\n");
+  expect([first, row?.split(" ")[0]]).toEqual([`incomplete: ${totals}`, state]);
+  const { items } = JSON.parse((await call(["queue", "list", queue.path, "--json"], server)).stdout);
+  expect(items[0]).not.toHaveProperty("holder");
+});
+
+test("queue list does not say that a dead letter has no reason if the reason is unreadable", async () => {
+  const queue = new Queue(client, "/hidden-reason");
+  await queue.put("job");
+  await (await queue.take()).deadLetter({ reason: "invalid" });
+  const [name] = await client.children(`${queue.path}/details`);
+  await client.setAcl(`${queue.path}/details/${name}`, creatorAcl);
+  expect((await call(["queue", "list", queue.path], server)).stdout).toMatch(/^failed .*"job"\s*$/m);
+});
+
+test("shards exits with status 0 if only an owner of a group without a plan is unreadable", async () => {
+  const options = { mode: "ephemeral-sequential", parents: true } as const;
+  const { path } = await client.create("/unplanned/0/_c_x-shard-", "owner", options);
+  await client.setAcl(path, creatorAcl);
+  expect(await call(["shards", "/unplanned"], server)).toMatchObject({ status: 0, stderr: "" });
 });
 
 test.for(["1", "members"])("shards prints a group's owners, and exits with 5, if %s is unreadable", async (name) => {

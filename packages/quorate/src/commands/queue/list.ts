@@ -1,4 +1,4 @@
-import { hex } from "@quorate/core/internal";
+import { hex, joinPath } from "@quorate/core/internal";
 import type { FailedItem, ListedItem, SeenItem } from "@quorate/sync";
 import type { Command } from "commander";
 import { serverCommand, setConnectedAction } from "../../cli/command.ts";
@@ -50,15 +50,27 @@ export function listQueue(): Command {
     const { ready, delayed, claimed, failed: deadLettered } = stats;
     const idle = ready + delayed + claimed + deadLettered === 0 ? await noteIdlePath(run, path, "queues") : undefined;
     const incomplete = reportIncomplete(out, { unreadable });
+    const claims = joinPath(path, "claims");
+    const areClaimsKnown = !unreadable.includes(claims);
+    // The id of an earlier release's item is its name with a suffix.
+    const isHolderKnown = ({ id }: SeenItem<Uint8Array>): boolean =>
+      areClaimsKnown && !unreadable.includes(joinPath(claims, id.replace(/@.*/, "")));
     // A missing path is not an error, because monitoring would fail whenever the servers delete a drained queue.
     if (out.isJson) {
-      const json = { path, ...existsJson(idle), stats, items: items.map(listedJson), failed: failed.map(failedJson) };
-      out.result(json, () => {});
+      const queued = items.map((item) => listedJson(item, isHolderKnown(item)));
+      out.result({ path, ...existsJson(idle), stats, items: queued, failed: failed.map(failedJson) }, () => {});
       return incomplete;
     }
     if (idle !== undefined) return out.line(`no items at or below ${safeLine(path)}`);
-    out.line(noneFound(`${ready} ready, ${delayed} delayed, ${claimed} claimed, ${deadLettered} failed`, incomplete));
-    const rows = [...items.map((item) => row(stateOf(item), item)), ...failed.map(failedRow)];
+    const totals = areClaimsKnown
+      ? `${ready} ready, ${delayed} delayed, ${claimed} claimed`
+      : `${ready + delayed} queued`;
+    out.line(noneFound(`${totals}, ${deadLettered} failed`, incomplete));
+    const withoutHolder = areClaimsKnown ? "claimed" : "unknown";
+    const rows = [
+      ...items.map((item) => row(isHolderKnown(item) ? stateOf(item) : withoutHolder, item)),
+      ...failed.map((item) => failedRow(item, incomplete === undefined)),
+    ];
     const head = ["STATE", "ATTEMPTS", "ITEM", "JOB", "DATA", ...(failed.length > 0 ? ["REASON"] : [])];
     if (rows.length > 0) await out.table(head, rows);
     if (limit > 0 && deadLettered > limit) out.note(`${deadLettered - limit} more failed; raise --limit to list them`);
@@ -70,7 +82,9 @@ function row(state: string, { attempts, id, jobId, data }: SeenItem<Uint8Array>,
   return [state, String(attempts), safeLine(id), jobId, previewData(data, dataLength)];
 }
 
-function failedRow(item: FailedItem<Uint8Array>): string[] {
+function failedRow(item: FailedItem<Uint8Array>, isComplete: boolean): string[] {
+  // The reason may be in an unreadable znode.
+  if (item.reason === undefined && !isComplete) return [...row("failed", item, 80), ""];
   // The queue limits a reason to this length, but any client can write the record.
   return [...row("failed", item, 80), previewData(item.reason === undefined ? null : Buffer.from(item.reason), 1_024)];
 }
@@ -92,12 +106,14 @@ function failedJson(item: FailedItem<Uint8Array>): object {
   return { ...itemToJson(item), reason: item.reason };
 }
 
-function listedJson(item: ListedItem<Uint8Array>): object {
+function listedJson(item: ListedItem<Uint8Array>, isHolderKnown: boolean): object {
   const { dueMs, holder } = item;
   return {
     ...itemToJson(item),
     ...(dueMs === undefined ? {} : { due: isoTime(dueMs) }),
-    holder:
-      holder === undefined ? null : { id: holder.id, session: hex(holder.sessionId), since: isoTime(holder.since) },
+    ...(isHolderKnown && {
+      holder:
+        holder === undefined ? null : { id: holder.id, session: hex(holder.sessionId), since: isoTime(holder.since) },
+    }),
   };
 }
