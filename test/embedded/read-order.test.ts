@@ -98,6 +98,44 @@ test.each(Object.entries(cases))("%s repeats a pipelined read if the previous re
   expect(describeRequest(mock.calls[retry + 1]?.[0] ?? { op: "none" })).toMatch(each.next);
 });
 
+test.for([
+  ["is missing only before the retry of its sync", 1, { value: 1 }],
+  ["stays missing", Number.POSITIVE_INFINITY, { code: "NO_AUTH" }],
+] as const)("SharedValue.get() reports the latest state if read permission %s", async ([, denials, expected]) => {
+  await using server = await EmbeddedServer.start();
+  await using client = await connect(server.connectString, { logger: false });
+  await client.create("/a", "1");
+  const core = coreOf(client.session);
+  const request = core.request.bind(core);
+  let [syncs, reads] = [0, 0];
+  vi.spyOn(core, "request").mockImplementation((operation) => {
+    if (operation.op === "multi" && syncs++ === 0) return Promise.reject(errorFromServer(ErrorCode.THROTTLED_OP, {}));
+    if (operation.op === "getData" && reads++ < denials) return Promise.reject(errorFromServer(ErrorCode.NO_AUTH, {}));
+    return request(operation);
+  });
+  expect(await new SharedValue(client, "/a").get().catch((error: unknown) => error)).toMatchObject(expected);
+});
+
+test("SharedValue.get() reads after its sync if a wrapper of the client delays the sync", async () => {
+  await using server = await EmbeddedServer.start();
+  await using client = await connect(server.connectString, { logger: false });
+  await client.create("/a", "1");
+  // The write stands for one that a lagging server applies only during the sync.
+  const sync: Client["sync"] = async (path, options) => {
+    await client.exists(path);
+    await client.set(path, "2");
+    await client.sync(path, options);
+  };
+  const wrapper = new Proxy(client, {
+    get(target, key) {
+      if (key === "sync") return sync;
+      const member: unknown = Reflect.get(target, key);
+      return typeof member === "function" ? member.bind(target) : member;
+    },
+  });
+  expect(await new SharedValue(wrapper, "/a").get()).toMatchObject({ value: 2 });
+});
+
 function describeRequest(operation: { readonly op: string }): string {
   return "path" in operation ? `${operation.op} ${String(operation.path)}` : operation.op;
 }

@@ -1,3 +1,4 @@
+import { NoAuthError } from "../errors/server-errors.ts";
 import type { ZnodeOperations } from "./znode-operations.ts";
 
 /**
@@ -14,7 +15,17 @@ export async function readInOrder<Results extends unknown[]>(
   reads: [...{ [Index in keyof Results]: () => Promise<Results[Index]> }],
 ): Promise<Results> {
   const before = sender["executor"].lateReads;
-  const results: unknown[] = await Promise.all(reads.map((read) => read()));
+  const pending = reads.map((read) => read());
+  let results: unknown[];
+  try {
+    results = await Promise.all(pending);
+  } catch (error) {
+    if (!(error instanceof NoAuthError)) throw error;
+    // This error is a result too. If its read came too early, the ACL may have changed since.
+    await Promise.allSettled(pending);
+    if (sender["executor"].lateReads === before) throw error;
+    results = [await pending[0]];
+  }
   if (sender["executor"].lateReads !== before)
     for (const [index, read] of reads.entries()) if (index > 0) results[index] = await read();
   return results as Results;
