@@ -7,11 +7,11 @@ import { ErrorCode } from "@quorate/protocol";
  *
  * @param unreadable receives the paths of those znodes
  */
-export function readablePart(client: Client, unreadable: string[]): Client {
+export function readablePart(client: Client, unreadable: Set<string>): Client {
   const read = (op: "exists" | "get" | "children") => (path: string, options?: CallOptions) =>
     client[op](path, options).catch((error: unknown) => {
       if (!(error instanceof NoAuthError)) throw error;
-      if (!unreadable.includes(path)) unreadable.push(path);
+      unreadable.add(path);
       if (op !== "exists") throw new NoNodeError(ErrorCode.NO_NODE, { op, path });
     });
   return new Proxy(client, {

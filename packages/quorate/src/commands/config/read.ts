@@ -97,7 +97,7 @@ export function configHistory(): Command {
   );
   return setConnectedAction<[string], ConfigOptions>(command, async ({ client, out, signal }, [path], options) => {
     await requireConfigOrHistory(client, path, signal);
-    const unreadable: string[] = [];
+    const unreadable = new Set<string>();
     const reader = readablePart(client, unreadable);
     await using watcher = await openConfig(reader, path, options, { signal, fallback: "", isLenient: true });
     const versions = await watcher.history({ signal });
@@ -110,7 +110,7 @@ export function configHistory(): Command {
     ]);
     if (out.isJson) out.result(versions.map(json), () => {});
     else await out.table(["VERSION", "TIME", "AUTHOR", "ROLLBACK", "TEXT"], rows);
-    return reportIncomplete(out, { unreadable });
+    return reportIncomplete(out, { unreadable: [...unreadable] });
   });
 }
 

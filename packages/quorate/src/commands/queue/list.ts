@@ -41,7 +41,7 @@ export function listQueue(): Command {
     const listed = await listQueues(run, path);
     if (listed !== false) return listed;
     const { Queue } = await import("@quorate/sync");
-    const unreadable: string[] = [];
+    const unreadable = new Set<string>();
     const queue = new Queue<Uint8Array>(readablePart(client, unreadable), path, { codec: "bytes" });
     await client.sync(path, { signal });
     const stats = await queue.stats({ signal });
@@ -49,12 +49,12 @@ export function listQueue(): Command {
       limit === 0 ? [[], []] : [await queue.list({ limit, signal }), await queue.failed.list({ limit, signal })];
     const { ready, delayed, claimed, failed: deadLettered } = stats;
     const idle = ready + delayed + claimed + deadLettered === 0 ? await noteIdlePath(run, path, "queues") : undefined;
-    const incomplete = reportIncomplete(out, { unreadable });
+    const incomplete = reportIncomplete(out, { unreadable: [...unreadable] });
     const claims = joinPath(path, "claims");
-    const areClaimsKnown = !unreadable.includes(claims);
+    const areClaimsKnown = !unreadable.has(claims);
     // The id of an earlier release's item is its name with a suffix.
     const isHolderKnown = ({ id }: SeenItem<Uint8Array>): boolean =>
-      areClaimsKnown && !unreadable.includes(joinPath(claims, id.replace(/@.*/, "")));
+      areClaimsKnown && !unreadable.has(joinPath(claims, id.replace(/@.*/, "")));
     // A missing path is not an error, because monitoring would fail whenever the servers delete a drained queue.
     if (out.isJson) {
       const queued = items.map((item) => listedJson(item, isHolderKnown(item)));
