@@ -45,7 +45,7 @@ const nameOf = ({ kind, path }: Advance): string => `the ${kind} of ${safeLine(p
 export function planNumbers(client: Client, steps: readonly ImportStep[], options: NumberOptions): Advance[] {
   const byPath = new Map(steps.map((step) => [step.path, step]));
   const belowRoot = steps.filter(({ path }) => path !== "/");
-  const children = groupBy(belowRoot, ({ path }) => parentPath(path)) as Map<string, ImportStep[]>;
+  const children = groupBy(belowRoot, ({ path }) => parentPath(path));
   const advances = [
     ...[...children].flatMap(([path, below]) => countersOf(client, path, byPath.get(path), below, options.warn)),
     ...steps.flatMap((step) => versionOf(step, byPath)),
