@@ -220,6 +220,7 @@ async function planMerge<Value>(
   const after = await mergedDocument({ normalize, read }, { ...links, next }).catch(reject);
   if (after.kind === "invalid") throw invalidChange(typed, after, hasInstances, op);
   if (kept !== undefined && isSame(stored, after.value)) return kept;
+  // A document with an integer that a number would round is always edited as text: see `isAsEncoded()`.
   if (editsText && format.hasSchema && format.codec.forSchema !== undefined) {
     // The merge has kept the stored bigints, so such a number was copied from the schema's output.
     const rounded = await findRoundedInteger(after.value, () => Promise.resolve(stored));
