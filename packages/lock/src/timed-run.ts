@@ -5,16 +5,18 @@
  * @module
  */
 
-import { onceAborted } from "../../async/abort.ts";
-import type { Logger } from "../../diagnostics/logger.ts";
-import { LeaseLostError } from "../../errors/client-errors.ts";
-import type { Session } from "../../session/session.ts";
-import { drainOf } from "../../shutdown/drain.ts";
-import { RunTimeout, settledSignal } from "../run-timeout.ts";
-import { waitForStop } from "../stop-callback.ts";
-import { callbackFailed, interrupt, peekSignal } from "./interrupt.ts";
-import type { Lease } from "./lease.ts";
-import { LeaseView } from "./lease-view.ts";
+import { type Lease, LeaseLostError, type Logger, type Session } from "@quorate/core";
+import {
+  callbackFailed,
+  drainOf,
+  interrupt,
+  LeaseView,
+  onceAborted,
+  peekSignal,
+  RunTimeout,
+  settledSignal,
+  waitForStop,
+} from "@quorate/core/internal";
 
 interface TimedRunOptions {
   readonly runTimeoutMs: number;

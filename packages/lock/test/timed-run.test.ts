@@ -1,14 +1,8 @@
 import { getEventListeners } from "node:events";
+import type { Lease } from "@quorate/core";
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
-import { trackSettled } from "../../../../../test/support/fake/turns.ts";
-import type { Lease } from "../../../src/recipe/lease/lease.ts";
-import {
-  detachRunTimeout,
-  inheritRunTimeout,
-  runWithTimeout,
-  untilGraceEnds,
-  viewWithin,
-} from "../../../src/recipe/lease/timed-run.ts";
+import { trackSettled } from "../../../test/support/fake/turns.ts";
+import { detachRunTimeout, inheritRunTimeout, runWithTimeout, untilGraceEnds, viewWithin } from "../src/timed-run.ts";
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
