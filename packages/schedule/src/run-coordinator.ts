@@ -4,8 +4,8 @@ import {
   defaultParticipantId,
   drainOf,
   invalidArgument,
+  isConnected,
   joinPath,
-  peekState,
   retryIdempotent,
   ServerClock,
   validatePath,
@@ -96,7 +96,7 @@ export function runCoordinator(client: Client, path: string): RunCoordinator {
         client.set(state.path, bytes, { ...writing, version }),
       );
       // A claim that was applied but given up would lose its run, so throttling does not end the wait. An outage does.
-      const isAwaited = (): boolean => peekState(client) === "connected";
+      const isAwaited = (): boolean => isConnected(client);
       if (!(await write(base, data, { transaction, isAwaited }))) return undefined;
       if (decoded.kind === "invalid") client.logger.warn(`replaced ${state.path}, which cannot be read`);
       if (value !== found) client.logger.warn(`${state.path} was ahead of the server time: a clock is or was wrong`);

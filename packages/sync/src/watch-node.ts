@@ -1,5 +1,5 @@
 import { type CachedNode, type Client, type NodeCache, type Znode } from "@quorate/core";
-import { Notifier, peekState, retryIdempotent } from "@quorate/core/internal";
+import { isClosed, Notifier, retryIdempotent } from "@quorate/core/internal";
 import { ignoreNoNode, readNewest } from "@quorate/core/recipe";
 
 /**
@@ -30,7 +30,7 @@ export async function* watchNode(
       yield node;
     }
   } catch (error) {
-    if (peekState(client) !== "closed") throw error;
+    if (!isClosed(client)) throw error;
   } finally {
     void cache?.close();
   }

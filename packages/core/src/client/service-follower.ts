@@ -2,11 +2,11 @@ import { onAbort } from "../async/abort.ts";
 import { Notifier } from "../async/notifier.ts";
 import { formatServer, type ServerAddress } from "../driver/driver.ts";
 import { isError } from "../runtime/realm.ts";
-import { peekState } from "../session/peek.ts";
 import type { SessionCore } from "../session/session-core.ts";
 import { timers } from "../time/timers.ts";
 import { findService } from "../transport/service-records.ts";
 import type { ConnectionState } from "./connection-state.ts";
+import { type ClientState, isConnected } from "./provisional-state.ts";
 import type { Servers } from "./servers.ts";
 
 /** How often the client queries DNS, in milliseconds. The interval while connected is the same as the Java client's. */
@@ -15,8 +15,7 @@ const disconnectedIntervalMs = 2_000;
 
 /** The parts of a client that the follower needs. */
 export interface ServiceFollowerHost {
-  readonly client: {
-    readonly state: ConnectionState;
+  readonly client: ClientState & {
     states(options: { readonly signal: AbortSignal }): AsyncIterable<ConnectionState>;
   };
   readonly servers: Servers;
@@ -40,10 +39,7 @@ export async function followService(host: ServiceFollowerHost, signal: AbortSign
   let fullName: string | undefined;
   while (!signal.aborted && servers.service !== undefined) {
     fullName = (await refresh(host, servers.service, fullName, signal)) ?? fullName;
-    const timer = timers.setTimeout(
-      notify,
-      peekState(client) === "connected" ? connectedIntervalMs : disconnectedIntervalMs,
-    );
+    const timer = timers.setTimeout(notify, isConnected(client) ? connectedIntervalMs : disconnectedIntervalMs);
     await notifier.wait();
     timers.clearTimeout(timer);
   }
@@ -72,7 +68,7 @@ async function refresh(
     return undefined;
   }
   const { fullName, servers: found } = result;
-  const inUse = peekState(client) === "connected" ? core().info?.server : undefined;
+  const inUse = isConnected(client) ? core().info?.server : undefined;
   const next = inUse === undefined || namesOf(found).includes(formatServer(inUse)) ? found : [...found, inUse];
   if (namesOf(next).join() === namesOf(servers.given).join()) return fullName;
   servers.given = next;

@@ -1,5 +1,5 @@
 import type { Client } from "../client/client.ts";
-import { peekState } from "../session/peek.ts";
+import { isClosed } from "../client/provisional-state.ts";
 import { drainOf } from "../shutdown/drain.ts";
 import { timers } from "../time/timers.ts";
 
@@ -30,7 +30,7 @@ export class ClosedUseWarner {
   used(use: "read" | "subscribe"): void {
     if (this.#closed === undefined || this.#hasWarned || drainOf(this.#closed.client).signal.aborted) return;
     const { client, subject, closedAt } = this.#closed;
-    const isStartUp = use === "subscribe" && closedAt - this.#openedAt < graceMs && peekState(client) !== "closed";
+    const isStartUp = use === "subscribe" && closedAt - this.#openedAt < graceMs && !isClosed(client);
     if (!isStartUp && !this.isLate) return;
     this.#hasWarned = true;
     client.logger.warn(`${subject} is closed and no longer updates, but is still used; has an "await using" ended?`);

@@ -1,4 +1,3 @@
-import type { ConnectionState } from "../client/connection-state.ts";
 import { sharedState } from "../runtime/realm.ts";
 
 /** The number of `peek()` calls on the stack. */
@@ -18,9 +17,4 @@ export function peek<T>(read: () => T): T {
   } finally {
     peeks.depth--;
   }
-}
-
-/** `client.state` for Quorate's own code. See {@link peek}. */
-export function peekState(client: { readonly state: ConnectionState }): ConnectionState {
-  return peek(() => client.state);
 }

@@ -1,5 +1,5 @@
 import type { Client } from "@quorate/core";
-import { inBackground, peekState } from "@quorate/core/internal";
+import { inBackground, isClosed } from "@quorate/core/internal";
 import { retryTransient } from "@quorate/core/recipe";
 import type { Layout } from "../discovery/layout.ts";
 import type { ServiceInstance } from "../entry/service-instance.ts";
@@ -23,7 +23,7 @@ export function warnIfSkipped(
 ): () => Promise<void> {
   const stop = new AbortController();
   const { signal } = stop;
-  const isActive = (): boolean => !signal.aborted && peekState(client) !== "closed";
+  const isActive = (): boolean => !signal.aborted && !isClosed(client);
   const watch = async (): Promise<void> => {
     const source = await mapping.open({ signal });
     try {

@@ -12,13 +12,13 @@ import {
   asNotApplied,
   hasUnknownOutcome,
   inBackground,
+  isClosed,
   isTransientError,
   joinPath,
   Notifier,
   onAbort,
   onBehalfOf,
   onceAborted,
-  peekState,
   recordCaller,
   unlessAbandoned,
 } from "@quorate/core/internal";
@@ -197,7 +197,7 @@ export class Producer {
       if (hasUnknownOutcome(error) && batch?.some(({ isSent }) => isSent)) return this.#settle(batch, error as Error);
       for (const request of batch ?? []) request.isSent = false;
       const isSessionLost = error instanceof SessionExpiredError || session.signal.aborted;
-      if (isSessionLost && peekState(client) !== "closed") return;
+      if (isSessionLost && !isClosed(client)) return;
       if (isTransientError(error)) throw error;
       this.#settle(batch ?? [...this.#pending.keys()], asNotApplied(error) as Error);
     } finally {

@@ -1,5 +1,5 @@
 import type { Client } from "@quorate/core";
-import { isSimulated, pause, peekState, settledSignal, timers } from "@quorate/core/internal";
+import { isClosed, isSimulated, pause, settledSignal, timers } from "@quorate/core/internal";
 import { retryInSession } from "@quorate/core/recipe";
 import { addRefund, claimPath, type ReadItem } from "./claim.ts";
 import type { ClaimGate, ConsumerParts } from "./consumer.ts";
@@ -67,8 +67,7 @@ export class SuspectGate {
     const hasRefunds = read.znode.stat.cversion / 2 < settings.maxAttempts + spareRefunds;
     const isRefundable = remaining <= 0 && attempts > read.item.attempts && hasRefunds;
     const job: Job = { kind, client, startedAt: timers.performance.now(), endedAt: Number.POSITIVE_INFINITY };
-    if (isRefundable)
-      for (const other of this.#jobs) if (peekState(other.client) === "closed") this.#jobs.delete(other);
+    if (isRefundable) for (const other of this.#jobs) if (isClosed(other.client)) this.#jobs.delete(other);
     const [first] = this.#jobs;
     // A job may kill the process in its first tick, so it waits until the last attempt beside it no longer counts.
     const onClaimed = isRefundable && first === undefined ? this.#refundOnDemand(job, read) : () => first?.refund?.();
@@ -132,7 +131,7 @@ export class SuspectGate {
   #canStart(kind: Kind): boolean {
     const longAgo = timers.performance.now() - patienceMs;
     for (const other of this.#jobs) {
-      if (other.kind === undefined || other.endedAt <= longAgo || peekState(other.client) === "closed") continue;
+      if (other.kind === undefined || other.endedAt <= longAgo || isClosed(other.client)) continue;
       if (kind === "last" || other.kind === "last") return false;
       if ((kind === "single" || other.kind === "single") && other.startedAt > longAgo) return false;
     }
