@@ -263,6 +263,32 @@ describe("run()", () => {
     expect(await fleet.history()).toEqual(["00:01 interrupted by a", "00:01 done by b"]);
   });
 
+  for (const [policy, error, ran] of [
+    [{ onOverlap: "skip" }, undefined, ["b 00:03"]],
+    [{ onOverlap: "skip", catchUp: "all" }, undefined, ["b 00:03"]],
+    [{ onOverlap: "skip", onInterrupted: "rerun" }, undefined, ["b 00:01", "b 00:03"]],
+    [{ onOverlap: "skip", onInterrupted: "rerun" }, new Error("the pool is closed"), ["b 00:01", "b 00:03"]],
+    [{ catchUp: "none" }, undefined, ["b 00:03"]],
+    [{ onOverlap: "wait" }, undefined, ["b 00:02", "b 00:03"]],
+  ] as const) {
+    const title = `applies ${JSON.stringify(policy)} to a run that overlaps one that ${error ? "fails in" : "stops for"} a shutdown`;
+    inFleet(title, async (fleet) => {
+      const options = { every: "1m", ...policy };
+      await fleet.query(async (client) => {
+        const stop = new AbortController();
+        const work = async (): Promise<void> => {
+          fleet.process("b", options);
+          await sleep(70_000);
+          stop.abort();
+          throw error ?? stop.signal.reason;
+        };
+        await new Schedule(client, path, { id: "a", ...options }).run(work, { signal: stop.signal });
+      });
+      await fleet.world.run("1m");
+      expect(fleet.ran).toEqual(ran);
+    });
+  }
+
   for (const [onInterrupted, outcome] of [
     ["skip", "failed"],
     ["rerun", "interrupted"],
