@@ -64,6 +64,15 @@ class LeaderModule {}
 @Module({ providers: [Scheduled] })
 class ScheduledModule {}
 
+test.each([
+  ["Leader.lead", Leader, LeaderModule],
+  ["Scheduled.tick", Scheduled, ScheduledModule],
+])("startup fails and advises one module if two modules list the provider of %s", async (name, provider, module) => {
+  await expect(start({ imports: [quorate(), module], providers: [provider] })).rejects.toMatchObject(
+    invalid(`${name} has the path /job in two instances of its class; list the provider in one module`),
+  );
+});
+
 @Module({ imports: [LeaderModule] })
 class ImportingModule {}
 
