@@ -15,6 +15,7 @@ import {
   peekSignal,
   RunTimeout,
   settledSignal,
+  stateOf,
   waitForStop,
 } from "@quorate/core/internal";
 
@@ -207,8 +208,8 @@ class TimedLease extends LeaseView {
     this.#run = run;
     timeoutsOfView.set(this, [{ run, view: this }, ...timeoutsOf(lease)]);
     const hold = typeof role === "string" ? this : role.aliasOf;
-    this.#cleanups = [this.follow(peekSignal(lease)), () => run.removeLease(hold)];
-    const unfollow = this.follow(run.timeout.signal);
+    this.#cleanups = [stateOf(this).follow(peekSignal(lease)), () => run.removeLease(hold)];
+    const unfollow = stateOf(this).follow(run.timeout.signal);
     // The callback's own signal reports the timeout even after an early release.
     if (role === "nested") this.#cleanups.push(unfollow);
     if (hold === this) {

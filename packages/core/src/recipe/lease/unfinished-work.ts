@@ -5,9 +5,9 @@
  */
 
 import { types } from "node:util";
-import { InvalidArgumentError } from "../../errors/client-errors.ts";
-import { hasUncommitted } from "./fenced-transaction.ts";
+import { InvalidArgumentError, LeaseLostError } from "../../errors/client-errors.ts";
 import type { Lease } from "./lease.ts";
+import { hasUncommitted } from "./lease-state.ts";
 import { leaseStatus } from "./lease-status.ts";
 
 /**
@@ -33,4 +33,8 @@ export function assertCommitted(lease: object, subject: string, context: { op: s
   const problem = "a transaction has operations but was not committed, so it wrote nothing";
   const advice = "call its commit(), or build it only when it is needed";
   throw new InvalidArgumentError(`${subject}: ${problem}; ${advice}`, context);
+}
+
+export function callbackFailed(subject: string, cause: unknown): LeaseLostError {
+  return new LeaseLostError(`${subject} is being released: its callback failed`, { reason: "released", cause });
 }

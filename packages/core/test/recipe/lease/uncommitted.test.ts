@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { hasUncommitted } from "../../../src/recipe/lease/fenced-transaction.ts";
 import type { Lease, LeaseTransaction } from "../../../src/recipe/lease/lease.ts";
+import { hasUncommitted } from "../../../src/recipe/lease/lease-state.ts";
 import { BorrowedLease } from "../../../src/recipe/lease/lease-view.ts";
 import { NodeLease } from "../../../src/recipe/lease/node-lease.ts";
 import { clientForEach } from "../../support/client-for-each.ts";
