@@ -1,6 +1,8 @@
+import type { Client, Stat } from "@quorate/core";
 import { Queue, type QueueItem } from "@quorate/sync";
-import { simulate } from "@quorate/testing/simulation";
+import { type Commit, type SimulatedEnsemble, simulate, type World } from "@quorate/testing/simulation";
 import { expect, test } from "vitest";
+import { TrafficMeter } from "../../support/network/traffic-meter.ts";
 import { sleep } from "../../support/sleep.ts";
 import { connected, quick } from "../support/connected.ts";
 
@@ -111,3 +113,91 @@ test.for([0, 1, 2])(
     expect(dead).toEqual(["poison"]);
   },
 );
+
+interface Worker {
+  readonly queue: Queue<string>;
+  readonly client: Client;
+  readonly meter: TrafficMeter;
+  readonly zookeeper: SimulatedEnsemble;
+  readonly world: World;
+}
+
+function itemStats(znodes: Commit["znodes"]): Stat[] {
+  return [...znodes].filter(([path]) => path.startsWith("/jobs/items/")).map(([, znode]) => znode.stat());
+}
+
+/**
+ * Runs `disturb` when a job has lost two of its three attempts in crashes, and then a worker that acks the job.
+ *
+ * @returns the `item.attempts` of that worker's deliveries
+ */
+async function attemptsAfter(disturb: (worker: Worker) => Promise<void>): Promise<number[]> {
+  const attempts: number[] = [];
+  await simulate({ seed: 1 }, async (world) => {
+    const zookeeper = world.ensemble(quick);
+    const queueOf = (client: Client) => new Queue<string>(client, "/jobs", { maxAttempts: 3 });
+    const queue = queueOf(await connected(zookeeper));
+    await queue.put("job");
+    for (let attempt = 1; attempt < 3; attempt++) {
+      const crashing = await connected(zookeeper);
+      await queueOf(crashing).take();
+      await crashing.close();
+    }
+    const meter = new TrafficMeter();
+    const client = await meter.connect(zookeeper.connectString);
+    await disturb({ queue: queueOf(client), client, meter, zookeeper, world });
+    await client.close();
+    void queue.run((item) => item.value === "job" && attempts.push(item.attempts)).catch(() => {});
+    await world.run("1m");
+  });
+  return attempts;
+}
+
+test.for(["drain", "close"] as const)(
+  "a last attempt is refunded once if a busy worker calls %s() between the claim and the delivery",
+  async (method) => {
+    const attempts = await attemptsAfter(async ({ queue, client, zookeeper, world }) => {
+      await queue.put("other", { priority: 1 });
+      zookeeper.onCommit(({ znodes }) => {
+        if (itemStats(znodes).some(({ version }) => version === 3)) void client[method]();
+      });
+      void queue.run(() => sleep(1_000), { concurrency: 2 }).catch(() => {});
+      await world.run("10s");
+    });
+    expect(attempts).toEqual([3]);
+  },
+);
+
+test.for(["before", "after"] as const)(
+  "release({ countAttempt: false }) does not refund a last attempt again if another job has started %s it",
+  async (order) => {
+    const attempts = await attemptsAfter(async ({ queue, client, world }) => {
+      if (order === "before") await queue.put("other", { priority: 1 });
+      const work = async (item: QueueItem<string>): Promise<void> => {
+        if (item.value === "other") return await sleep(5_000);
+        if (order === "after") await queue.put("other");
+        await sleep(2_000);
+        void client.drain();
+        await item.release({ countAttempt: false });
+      };
+      void queue.run(work, { concurrency: 2 }).catch(() => {});
+      await world.run("10s");
+    });
+    expect(attempts).toEqual([3]);
+  },
+);
+
+test("a running last attempt is refunded once if the response to the refund is lost", async () => {
+  const attempts = await attemptsAfter(async ({ queue, meter, zookeeper, world }) => {
+    void queue.run(() => sleep(20_000), { concurrency: 2 }).catch(() => {});
+    await world.run("1s");
+    const stop = zookeeper.onCommit(({ znodes }) => {
+      if (!itemStats(znodes).some(({ cversion }) => cversion > 0)) return;
+      stop();
+      meter.dropConnections();
+    });
+    await queue.put("other");
+    await world.run("5s");
+  });
+  expect(attempts).toEqual([3]);
+});

@@ -1,7 +1,6 @@
 import type { Client } from "@quorate/core";
 import { isClosed, isSimulated, pause, settledSignal, timers } from "@quorate/core/internal";
-import { retryInSession } from "@quorate/core/recipe";
-import { addRefund, claimPath, type ReadItem } from "./claim.ts";
+import type { Claim, ReadItem } from "./claim.ts";
 import type { ClaimGate, ConsumerParts } from "./consumer.ts";
 import { attemptsSoFar, compareItems, type ItemName, itemId } from "./item-name.ts";
 import type { QueueItem } from "./queue-item.ts";
@@ -70,7 +69,7 @@ export class SuspectGate {
     if (isRefundable) for (const other of this.#jobs) if (isClosed(other.client)) this.#jobs.delete(other);
     const [first] = this.#jobs;
     // A job may kill the process in its first tick, so it waits until the last attempt beside it no longer counts.
-    const onClaimed = isRefundable && first === undefined ? this.#refundOnDemand(job, read) : () => first?.refund?.();
+    const onClaimed = isRefundable && first === undefined ? refundOnDemand(job) : () => first?.refund?.();
     this.#jobs.add(job);
     const earlierCallback = callback();
     const leave = (): void => {
@@ -113,21 +112,6 @@ export class SuspectGate {
     return inPlace === 1 && remaining >= spareAttempts ? "shared" : "single";
   }
 
-  /**
-   * Sets `job.refund`. Call the returned function once the item is claimed. The refund never rejects, and waits only
-   * briefly. If it fails, as at a hard quota, the attempt counts.
-   */
-  #refundOnDemand(job: Job, { session, item, path, znode }: ReadItem): () => void {
-    const { layout } = this.#parts;
-    const claim = claimPath(layout, item);
-    const commit = () => addRefund(session.transaction().check(claim), layout, path, znode.stat.version + 1).commit();
-    let onClaimed: (() => void) | undefined;
-    let refunded: Promise<void> | undefined;
-    const claimed = new Promise<void>((resolve) => (onClaimed = resolve));
-    job.refund = () => (refunded ??= pause(pollMs, settledSignal(claimed.then(() => retryInSession(session, commit)))));
-    return () => onClaimed?.();
-  }
-
   #canStart(kind: Kind): boolean {
     const longAgo = timers.performance.now() - patienceMs;
     for (const other of this.#jobs) {
@@ -154,4 +138,13 @@ export class SuspectGate {
     timers.clearTimeout(this.#timer);
     this.#timer = this.#postponed.size > 0 ? timers.setTimeout(() => this.#resume(), pollMs) : undefined;
   }
+}
+
+/** Sets `job.refund`, which waits only briefly. Call the returned function once the item is claimed. */
+function refundOnDemand(job: Job): (claim: Claim) => void {
+  let onClaimed: ((claim: Claim) => void) | undefined;
+  let refunded: Promise<void> | undefined;
+  const claimed = new Promise<Claim>((resolve) => (onClaimed = resolve));
+  job.refund = () => (refunded ??= pause(pollMs, settledSignal(claimed.then((claim) => claim.refundWhileHeld?.()))));
+  return (claim) => onClaimed?.(claim);
 }
