@@ -1,3 +1,4 @@
+import type { Lease, SuspendedPolicy } from "@quorate/core";
 import { ErrorCode } from "@quorate/protocol";
 import { beforeEach, describe, expect, it, vi } from "vitest";
 import { flushMicrotasks, rejection } from "../../../../test/support/fake/turns.ts";
@@ -81,6 +82,36 @@ describe("with lockDelayMs", () => {
     await serveUntil(a, "multi");
     await disturb();
     expect(await stateOf(releasing)).toBe(state);
+  });
+});
+
+describe("with lockDelayMs, after a reconnect in the same session", () => {
+  async function reconnectedLease(onSuspended: SuspendedPolicy): Promise<Lease> {
+    const lease = await served(new Mutex(a.client, "/l", { lockDelayMs, onSuspended }).acquire());
+    await a.session.loseResponses();
+    await a.session.connect();
+    return lease;
+  }
+
+  it("release() of a lost lease waits until the delay has passed since the loss, and leaves no marker", async () => {
+    const lease = await reconnectedLease("abort");
+    const acquiring = other.acquire();
+    await stateOf(acquiring, 400);
+    const releasing = lease.release();
+    expect([await stateOf(releasing, lockDelayMs - 401), await stateOf(acquiring)]).toEqual(["pending", "pending"]);
+    expect([await stateOf(releasing, 1), await stateOf(acquiring)]).toEqual(["done", "done"]);
+  });
+
+  it("release() of a lost lease resolves when the client closes, and keeps the marker", async () => {
+    const releasing = (await reconnectedLease("abort")).release();
+    await served(a.client.close());
+    await served(releasing);
+    expect(tree.children("/l")).toContain("held");
+  });
+
+  it("release() of a lease that is still held does not wait", async () => {
+    await served((await reconnectedLease("hold-until-deadline")).release());
+    expect(tree.children("/l")).toEqual([]);
   });
 });
 
