@@ -264,3 +264,39 @@ test("only a holder sends heartbeats, and not a waiter or a former holder", () =
     await world.run("2m");
     expect(await writesInAMinute()).toBe(0);
   }));
+
+/** Takes a lock in a process that keeps blocking its event loop, for 2.8 s with gaps that are shorter than a commit. */
+async function blockingHolder(world: World) {
+  const { ensemble, leader, follower, open, other } = await setUp(world);
+  const send = follower.send.bind(follower);
+  follower.send = (peer, deliver) => void setTimeout(() => send(peer, deliver), peer === leader ? 250 : 0);
+  let lease: Lease | undefined;
+  const holder = world.process("holder", async () => {
+    lease = await new Mutex(await open(follower), "/lock").acquire();
+    setInterval(() => lease?.validUntil, 50);
+  });
+  await world.run(5_000 + Math.random() * 2_000);
+  const block = async (): Promise<void> => {
+    holder.pause();
+    await world.run(2_800);
+    holder.resume();
+    await world.run(60);
+  };
+  return { ensemble, follower, other, block, lease: lease ?? expect.fail("the lock was not acquired") };
+}
+
+test("a holder keeps its lock through repeated blocks of its event loop, although it reads each heartbeat's response late", () =>
+  simulate(runs(10), async (world) => {
+    const { lease, block } = await blockingHolder(world);
+    for (let count = 0; count < 20; count++) await block();
+    expect(lease.signal.aborted).toBe(false);
+  }));
+
+test("a holder whose event loop keeps blocking loses its lock first if its follower is cut off", () =>
+  simulate(runs(20), async (world) => {
+    const { ensemble, follower, other, lease, block } = await blockingHolder(world);
+    const overlap = new Mutex(other, "/lock").acquire().then(() => isHeld(lease));
+    setTimeout(() => ensemble.partition([follower.id]), Math.random() * 15_000);
+    for (let count = 0; count < 12; count++) await block();
+    expect(await overlap).toBe(false);
+  }));
