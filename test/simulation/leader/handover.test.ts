@@ -54,9 +54,23 @@ describe("LeaderLatch", () => {
       expect([latch.isLeader, (await next.leader())?.id]).toEqual([false, "old"]);
       await world.run("20s");
       expect(events).toEqual(["saved", "next"]);
-      expect(warnings).toEqual([expect.stringContaining("did not stop within 30000 ms; still waiting")]);
+      expect(warnings.slice(0, 2)).toEqual(
+        [30_000, 60_000].map((ms) => expect.stringContaining(`did not stop within ${ms} ms; still waiting`)),
+      );
     }),
   );
+
+  it("run() repeats its warning of a hung callback with both remedies, until term.release()", () =>
+    scenario(async (open, warnings, world) => {
+      const latch = new LeaderLatch(await open(), "/leader");
+      const term = await new Promise<Term>((resolve) => void outcome(latch.run((held) => (resolve(held), hang()))));
+      await latch.resign();
+      await world.run("100s");
+      expect(warnings).toEqual(Array(3).fill(expect.stringMatching(/drainTimeoutMs.*term\.release\(\)/)));
+      await term.release();
+      await world.run("5m");
+      expect(warnings).toHaveLength(3);
+    }));
 
   it("term.release() hands over immediately after resign()", () =>
     scenario(async (open) => {

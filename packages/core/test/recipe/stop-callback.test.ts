@@ -51,6 +51,22 @@ it("waitForCallback() warns after drainTimeoutMs", async () => {
   expect(await waiting).toBe(false);
 });
 
+it("waitForCallback() repeats its warning every 30 s, and leaves no timer when the session ends", async () => {
+  const logger = createLogger();
+  const [ended, session] = [new AbortController().signal, new AbortController()];
+  const handover = { ended, sessionEnded: session.signal, drainTimeoutMs: undefined, subject: "x", logger };
+  const waiting = waitForCallback(handover);
+  await vi.advanceTimersByTimeAsync(60_000);
+  expect(logger.warn.mock.calls).toEqual(
+    [30_000, 60_000].map((ms) => [
+      `the callback of x did not stop within ${ms} ms; still waiting for it. To hand over while it runs, set drainTimeoutMs`,
+    ]),
+  );
+  session.abort();
+  expect(await waiting).toBe(false);
+  expect(vi.getTimerCount()).toBe(0);
+});
+
 const reason = new Error("stopping");
 const circular = new Error("circular");
 circular.cause = circular;
