@@ -173,14 +173,14 @@ test.for(["before", "after"] as const)(
   async (order) => {
     const attempts = await attemptsAfter(async ({ queue, client, world }) => {
       if (order === "before") await queue.put("other", { priority: 1 });
-      const work = async (item: QueueItem<string>): Promise<void> => {
+      const job = async (item: QueueItem<string>): Promise<void> => {
         if (item.value === "other") return await sleep(5_000);
         if (order === "after") await queue.put("other");
         await sleep(2_000);
         void client.drain();
         await item.release({ countAttempt: false });
       };
-      void queue.run(work, { concurrency: 2 }).catch(() => {});
+      void queue.run(job, { concurrency: 2 }).catch(() => {});
       await world.run("10s");
     });
     expect(attempts).toEqual([3]);
