@@ -18,7 +18,7 @@ const exempt = {
   isNotPublic: [
     /^(instanceReader|ServiceRegistry\.hasDiscovered)$/,
     /^(Mutex|MultiLock|Semaphore)\.(take|tryTake)$/,
-    /^((Dubbo)?Registration\.open|LeasedItem\.(ackFinished|assertFinished|deliver|deadLetterInvalid|failedCall|holdOf|isOpen|timeOut))$/,
+    /^((Dubbo)?Registration\.open|LeasedItem\.(ackFinished|deliver|deadLetterInvalid|settle|holdOf|isOpen|timeOut))$/,
   ],
   isReExportedFromCore: [/^Client\./],
 };

@@ -7,13 +7,13 @@
 
 import { type Lease, LeaseLostError, type Logger, type Session } from "@quorate/core";
 import {
-  callbackFailed,
   drainOf,
-  interrupt,
   LeaseView,
+  leaseStatus,
   onceAborted,
   peekSignal,
   RunTimeout,
+  runCallback,
   settledSignal,
   stateOf,
   waitForStop,
@@ -51,14 +51,12 @@ export async function runWithTimeout<Held extends Lease, T>(
   await Promise.race([running.catch(() => {}), run.timeout.expired]);
   unsubscribe();
   if (!run.stop()) {
-    try {
-      return await running;
-    } catch (cause) {
-      interrupt(timed, callbackFailed(`lock ${path}`, cause));
-      throw cause;
-    } finally {
-      timed.detach();
-    }
+    // The lock would abort only its own lease, which the view no longer follows by then.
+    const isDiscarded = (): boolean => peekSignal(timed).aborted || leaseStatus(timed) !== "held";
+    const end = await runCallback(timed, () => running, { subject: `lock ${path}`, path, isDiscarded });
+    timed.detach();
+    if (end.kind === "returned") return end.result;
+    throw end.error;
   }
 
   const error: unknown = timed.signal.reason;
