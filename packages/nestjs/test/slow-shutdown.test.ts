@@ -62,6 +62,32 @@ test("shutdown aborts the signal of an old locked method, and waits for its last
   expect(events).toEqual([...stop, ...stop]);
 });
 
+test("a locked method that a shutdown asks to stop can make reentrant calls, which still take turns", async () => {
+  const events: string[] = [];
+  class Worker {
+    onApplicationBootstrap(): void {
+      this.work().catch(() => {});
+    }
+
+    @WithLock("/lock")
+    async work(): Promise<void> {
+      await untilAborted(currentLease().signal);
+      await Promise.all([this.saveProgress(), this.saveProgress()]);
+    }
+
+    @WithLock("/lock", { reentrant: true })
+    async saveProgress(): Promise<void> {
+      events.push("saves");
+      await pause(1_000);
+      await currentLease().transaction().commit();
+      events.push("saved");
+    }
+  }
+  await replace(Worker);
+  const stop = ["saves", "saved", "saves", "saved"];
+  expect(events).toEqual([...stop, ...stop]);
+});
+
 test.each([
   ["leader", RunAsLeader("/job")],
   ["scheduled", RunOnSchedule("/job", { every: "1s" })],
