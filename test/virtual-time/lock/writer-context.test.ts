@@ -84,8 +84,8 @@ test.each<[string, (call: Promise<unknown>) => Promise<unknown>]>([
         .catch((error) => Promise.reject(error))
         .finally(ignore),
   ],
-  ["in Promise.all()", (call) => Promise.all([call])],
-  ["in Promise.race()", (call) => Promise.race([call])],
+  ["in Promise.all()", (call) => Promise.all([call, sleep(1)])],
+  ["in Promise.race()", (call) => Promise.race([call, new Promise(ignore)])],
   ["through new Promise()", (call) => new Promise((resolve, reject) => void call.then(resolve, reject))],
   ["only after 10 s", (call) => sleep(10_000).then(() => call)],
 ])("a nested write.run() rejects if its writer awaits it %s", async (_, wait) => {
