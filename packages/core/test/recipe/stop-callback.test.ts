@@ -1,8 +1,7 @@
 import { getEventListeners } from "node:events";
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
-import { LeaseLostError } from "../../src/errors/client-errors.ts";
 import { RunTimeout } from "../../src/recipe/run-timeout.ts";
-import { logLateError, resolveDrainTimeoutMs, waitForCallback, waitForStop } from "../../src/recipe/stop-callback.ts";
+import { resolveDrainTimeoutMs, waitForCallback, waitForStop } from "../../src/recipe/stop-callback.ts";
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
@@ -65,31 +64,6 @@ it("waitForCallback() repeats its warning every 30 s, and leaves no timer when t
   session.abort();
   expect(await waiting).toBe(false);
   expect(vi.getTimerCount()).toBe(0);
-});
-
-const reason = new Error("stopping");
-const circular = new Error("circular");
-circular.cause = circular;
-
-it.each([
-  ["the signal's reason", "debug", reason],
-  ["an error that wraps the reason", "debug", { cause: { cause: reason } }],
-  ["an AbortError without a cause", "debug", { name: "AbortError" }],
-  ["an AbortedError without a cause", "debug", { name: "AbortedError" }],
-  ["the CanceledError of axios", "debug", { name: "CanceledError" }],
-  ["an AbortError with another cause", "warn", { name: "AbortError", cause: new Error("timeout") }],
-  ["a circular error", "warn", circular],
-  ["undefined", "warn", undefined],
-] as const)("logLateError() logs %s at %s", (_, level, error) => {
-  const logger = createLogger();
-  logLateError(error, AbortSignal.abort(reason), "x", logger);
-  expect(logger[level]).toHaveBeenCalledWith("the callback of x failed after it was asked to stop", { error });
-});
-
-it("logLateError() does not warn of a loss that the signal has not reported yet", () => {
-  const logger = createLogger();
-  logLateError(new LeaseLostError("lost", { reason: "deadline-passed" }), new AbortController().signal, "x", logger);
-  expect(logger.warn).not.toHaveBeenCalled();
 });
 
 it("RunTimeout.assertNotExpired() throws at the deadline, even without the timer", () => {

@@ -5,8 +5,8 @@
  */
 
 import { types } from "node:util";
+import type { Logger } from "../../diagnostics/logger.ts";
 import { InvalidArgumentError, LeaseLostError } from "../../errors/client-errors.ts";
-import { isCausedBy } from "../stop-callback.ts";
 import type { Lease } from "./lease.ts";
 import { hasUncommitted, interrupt, peekSignal } from "./lease-state.ts";
 import { leaseStatus } from "./lease-status.ts";
@@ -80,6 +80,27 @@ function abortAfter(error: unknown, lease: CallbackLease, options: CallbackOptio
   const message = `${subject} is being released: its callback failed`;
   interrupt(lease, abortReason?.(error) ?? new LeaseLostError(message, { reason: "released", cause: error }));
   return { kind: isStopped ? "stopped" : "failed", error };
+}
+
+/** A request with a timeout of its own also rejects with an AbortError, so a name counts only without a cause. */
+function isCausedBy(error: unknown, signal: AbortSignal, depth = 0): boolean {
+  if (error === signal.reason) return true;
+  try {
+    const { name = "", cause } = Object(error) as Partial<Error>;
+    if (cause === undefined) return ["AbortError", "AbortedError", "CanceledError"].includes(name);
+    return depth < 5 && isCausedBy(cause, signal, depth + 1);
+  } catch {
+    return false;
+  }
+}
+
+/**
+ * Logs the error of a callback that was asked to stop or has lost its lease. No caller receives that error, although it
+ * may mean that the final write has failed.
+ */
+export function logLateError(end: Exclude<CallbackEnd, { kind: "returned" }>, subject: string, logger: Logger): void {
+  const level = end.kind === "stopped" ? "debug" : "warn";
+  logger[level](`the callback of ${subject} failed after it was asked to stop`, { error: end.error });
 }
 
 /** @throws InvalidArgumentError if a transaction of the lease has operations, but no call of `commit()` */
