@@ -13,8 +13,8 @@ export interface QuorateModuleOptions extends ConnectOptions {
    * first half of this time, at most for 5 s. Default 28,000, as in `client.shutdown()`, or 10,000 for an
    * `app.close()` without a signal.
    *
-   * A lock without a decorator is awaited only until it is this old. A locked method that starts during that wait can
-   * add up to this time again. If an older method still runs when half of this time is left, its lease's signal aborts.
+   * Locks are awaited, and their callbacks are asked to stop, as in `client.shutdown()` with this timeout. But a locked
+   * method is awaited whatever its age, and one that starts during the wait for other locks can add this time again.
    *
    * The HTTP server gets at least 1 s for its requests. If the time ends there, calls that wait for a lock reject with
    * AbortedError. Calls that hold a lock get one more second; then the client closes early, and they reject too.

@@ -162,6 +162,17 @@ describe("shutdown() with close hooks", () => {
     const writer = await new ReadWriteLock(s.client, "/a").write.acquire();
     s.spawn(sleep(6_000).then(() => holdAndRelease(writer.downgrade(), s.section(2_000))));
   });
+  const leavesWork = (s: Service) =>
+    s.serve(s.closePool, () => {
+      s.spawn(s.mutex().run(s.section(2_000)));
+      return sleep(500);
+    });
+  row("lets work that the last request has left finish before a hook closes the pool", 9_000, leavesWork, finishesOne);
+  const releasesInHook = async (s: Service): Promise<void> => {
+    const lease = await s.mutex().acquire();
+    s.serve(() => lease.release());
+  };
+  row("waits only once for a lock that a hook releases", 15_200, releasesInHook);
   row("grants a lock to a hook", 7_000, (s) => s.serve(lock(s)), finishesOne);
   row("grants a lock to a hook after an endless response", 28_000, (s) => s.serve(lock(s), () => sleep(90_000)), {
     ...finishesOne,
@@ -237,10 +248,4 @@ describe("as the manual states, shutdown()", () => {
   });
   const overlapping = (s: Service) => s.loops(8, (i) => s.mutex(`/a${i}`).run(s.section(3_000 + i * 170)));
   row("cuts overlapping loops at its deadline", 28_000, overlapping, { warns: /still held/, faults: ["cut"] });
-  const leavesWork = (s: Service) =>
-    s.serve(s.closePool, () => {
-      s.spawn(s.mutex().run(s.section(2_000)));
-      return sleep(500);
-    });
-  row("runs the hooks during work that the last request has left", 9_000, leavesWork, { faults: ["pool closed"] });
 });

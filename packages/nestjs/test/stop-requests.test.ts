@@ -1,0 +1,100 @@
+import { Module, type Type } from "@nestjs/common";
+import { type NestApplicationContext, NestFactory } from "@nestjs/core";
+import { Client, LeaseLostError } from "@quorate/core";
+import { pause, untilAborted } from "@quorate/core/internal";
+import { Mutex } from "@quorate/lock";
+import { currentLease, QuorateModule, RunOnSchedule, WithLock } from "@quorate/nestjs";
+import { simulate } from "@quorate/testing/simulation";
+import { describe, expect, test } from "vitest";
+
+interface Scenario {
+  readonly providers?: Type[];
+  readonly start?: (app: NestApplicationContext) => Promise<unknown>;
+  /** The time between the start and the call of `close()`. */
+  readonly afterMs: number;
+}
+
+/** @returns how many seconds of virtual time `close()` has taken */
+async function secondsToClose(signal: string | undefined, { providers = [], start, afterMs }: Scenario) {
+  let seconds = Number.NaN;
+  await simulate({ seed: 1 }, async (world) => {
+    const { connectString: servers } = world.ensemble();
+    @Module({ imports: [QuorateModule.forRoot({ servers, logger: false })], providers })
+    class App {}
+    const app = (await NestFactory.createApplicationContext(App, { logger: false })) as NestApplicationContext;
+    start?.(app).catch(() => {});
+    await world.run(afterMs);
+    const startedAt = Date.now();
+    await app.close(signal);
+    seconds = Math.round((Date.now() - startedAt) / 1_000);
+    await world.run("1m");
+  });
+  return seconds;
+}
+
+describe.for([
+  { signal: "SIGTERM", lastMoment: 25, lastMomentOfMutex: 25 },
+  { signal: undefined, lastMoment: 7, lastMomentOfMutex: 2 },
+])("close($signal)", ({ signal, lastMoment, lastMomentOfMutex }) => {
+  let stops = 0;
+  const stopInOneSecond = async (lease = currentLease()): Promise<void> => {
+    await untilAborted(lease.signal);
+    await pause(1_000);
+    lease.assertHeld();
+    stops++;
+  };
+  const expectStops = async (count: number, seconds: number, scenario: Scenario): Promise<void> => {
+    stops = 0;
+    expect([await secondsToClose(signal, scenario), stops]).toEqual([seconds, count]);
+  };
+
+  class Importer {
+    @WithLock((path: string) => path)
+    work(_path: string, callback: () => Promise<void> = stopInOneSecond): Promise<void> {
+      return callback();
+    }
+  }
+  const method = { providers: [Importer], start: (app: NestApplicationContext) => app.get(Importer).work("/lock") };
+
+  test("stops an old locked method immediately if nothing else is running", () =>
+    expectStops(1, 1, { ...method, afterMs: 60_000 }));
+
+  test("stops a young locked method at the last moment", () =>
+    expectStops(1, lastMoment + 1, { ...method, afterMs: 500 }));
+
+  test("stops a young callback of the injected client's mutex at the last moment", () =>
+    expectStops(1, lastMomentOfMutex + 1, {
+      start: (app) => new Mutex(app.get(Client), "/lock").run(stopInOneSecond),
+      afterMs: 500,
+    }));
+
+  test("stops a job's old locked method only at the last moment", () => {
+    class Reporter extends Importer {
+      @RunOnSchedule("/job", { every: "1s" })
+      report(): Promise<void> {
+        return this.work("/lock");
+      }
+    }
+    return expectStops(1, lastMoment + 1, { providers: [Reporter], afterMs: 60_000 });
+  });
+
+  test("stops lifelong callbacks again that have retried during a slow hook", () => {
+    class Database {
+      onApplicationShutdown = () => pause(1_000);
+    }
+    const work = async (mutex: Mutex): Promise<void> => {
+      while ((await mutex.run(stopInOneSecond).catch((error: unknown) => error)) instanceof LeaseLostError);
+    };
+    const start = (app: NestApplicationContext) =>
+      Promise.all(["/a", "/b"].map((path) => work(new Mutex(app.get(Client), path))));
+    return expectStops(4, 3, { providers: [Database], start, afterMs: 60_000 });
+  });
+
+  test("grants a hook the lock of a method that has stopped", () => {
+    class Flushing extends Importer {
+      onApplicationShutdown = () => this.work("/lock", async () => void stops++);
+    }
+    const start = (app: NestApplicationContext) => app.get(Flushing).work("/lock");
+    return expectStops(2, 1, { providers: [Flushing], start, afterMs: 60_000 });
+  });
+});
