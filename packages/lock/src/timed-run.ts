@@ -204,6 +204,7 @@ class TimedLease extends LeaseView {
   constructor(lease: Lease, run: TimedRun, role: "own" | "nested" | { readonly aliasOf: TimedLease }) {
     super(lease);
     this.#run = run;
+    stateOf(this).deadline = () => run.deadline;
     timeoutsOfView.set(this, [{ run, view: this }, ...timeoutsOf(lease)]);
     const hold = typeof role === "string" ? this : role.aliasOf;
     this.#cleanups = [stateOf(this).follow(peekSignal(lease)), () => run.removeLease(hold)];
@@ -220,10 +221,6 @@ class TimedLease extends LeaseView {
     const { downgrade } = lease as { readonly downgrade?: () => Promise<Lease> };
     if (downgrade === undefined) return;
     Object.assign(this, { downgrade: async () => new TimedLease(await this.#unlessExpired(downgrade), run, "nested") });
-  }
-
-  override get validUntil(): number {
-    return Math.min(super.validUntil, this.#run.deadline);
   }
 
   override assertHeld(): void {

@@ -1,7 +1,11 @@
 import { describe, expect, it, onTestFinished, vi } from "vitest";
+import { type ClientState, isClosed, isConnected, provisionalState } from "../../src/client/provisional-state.ts";
 import { keepAlive } from "../../src/recipe/keep-alive.ts";
+import { CompositeLease } from "../../src/recipe/lease/composite-lease.ts";
+import { isProvisionallyHeld, provisionalValidUntil } from "../../src/recipe/lease/lease-state.ts";
+import { LeaseView } from "../../src/recipe/lease/lease-view.ts";
 import { NodeLease } from "../../src/recipe/lease/node-lease.ts";
-import { peek } from "../../src/session/peek.ts";
+import { provisionalSession } from "../../src/session/session.ts";
 import { holdsOf } from "../../src/shutdown/holds.ts";
 import { clientForEach } from "../support/client-for-each.ts";
 
@@ -22,6 +26,10 @@ function stall(): NodeLease {
   const now = vi.spyOn(performance, "now").mockReturnValue(validUntil);
   onTestFinished(() => now.mockRestore());
   return lease;
+}
+
+function wrapperOf(client: ClientState): ClientState {
+  return new Proxy(client, { get: (target, key): unknown => Reflect.get(target, key) });
 }
 
 function readResponse(): void {
@@ -45,15 +53,33 @@ describe.each<[string, (lease: NodeLease) => void]>([
     expect(lease.signal.reason).toMatchObject({ reason: "deadline-passed" });
     expect(opened.driver.sessions.map(({ closeCalls }) => closeCalls)).toEqual([1, 0]);
   });
+});
 
-  it("lets an unread response save the session inside peek()", async () => {
-    const lease = stall();
-    peek(() => expectPassed(lease));
-    readResponse();
-    expect(opened.client.state).toBe("connected");
-    await vi.advanceTimersByTimeAsync(300);
-    expect([lease.signal.aborted, opened.driver.sessions.length]).toEqual([false, 1]);
-  });
+it.each<[string, (lease: NodeLease) => unknown]>([
+  ["provisionalState()", () => expect(provisionalState(opened.client)).toBe("lost")],
+  ["provisionalState() of a wrapper", () => expect(provisionalState(wrapperOf(opened.client))).toBe("lost")],
+  ["isConnected()", () => expect(isConnected(opened.client)).toBe(false)],
+  ["isClosed()", () => expect(isClosed(opened.client)).toBe(false)],
+  ["provisionalSession()", () => expect(provisionalSession(opened.client.session).connected).toBe(false)],
+  ["provisionalValidUntil()", (lease) => expect(provisionalValidUntil(lease)).toBe(performance.now())],
+  ["isProvisionallyHeld() of a view", (lease) => expect(isProvisionallyHeld(new LeaseView(lease))).toBe(false)],
+  [
+    "isProvisionallyHeld() of a composite lease",
+    (lease) => expect(isProvisionallyHeld(new CompositeLease(opened.client.session, [lease]))).toBe(false),
+  ],
+  ["assertProvisionallyHeld()", (lease) => expect(() => lease.assertProvisionallyHeld()).toThrow("was paused")],
+  [
+    "the commit of provisionalTransaction()",
+    (lease) => expect(lease.provisionalTransaction().commit()).rejects.toThrow("was paused"),
+  ],
+])("%s after a stall lets an unread response save the session", async (_, expectPassed) => {
+  const lease = stall();
+  const checked = expectPassed(lease);
+  readResponse();
+  await checked;
+  expect(opened.client.state).toBe("connected");
+  await vi.advanceTimersByTimeAsync(300);
+  expect([lease.signal.aborted, opened.driver.sessions.length]).toEqual([false, 1]);
 });
 
 it("set() of a kept znode after a stall lets an unread response save the session", async () => {

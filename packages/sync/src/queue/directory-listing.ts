@@ -1,5 +1,5 @@
 import { type Client, type Session } from "@quorate/core";
-import { type OneShot, pause, peek, timers, untilAborted, watchOnce } from "@quorate/core/internal";
+import { type OneShot, pause, provisionalSession, timers, untilAborted, watchOnce } from "@quorate/core/internal";
 import { ignoreNoNode, retryAcrossSessions, retryInSession } from "@quorate/core/recipe";
 
 export interface DirectoryListingOptions {
@@ -50,7 +50,7 @@ export class DirectoryListing {
   /** Lists the directory, and returns when the next listing is due, the signal aborts or the session ends. */
   async #listAndWait(session: Session, signal: AbortSignal): Promise<void> {
     // `watchOnce()` does not wait for a connection.
-    if (!peek(() => session.connected)) await session.whenConnected({ signal });
+    if (!provisionalSession(session).connected) await session.whenConnected({ signal });
     const path = this.#path;
     const changed = new AbortController();
     const children = watchOnce(session, { kind: "children", path }, () => changed.abort());

@@ -7,7 +7,7 @@ export function isRelease(error: unknown): boolean {
   return error instanceof LeaseLostError && error.reason === "released";
 }
 
-/** Calls `assertHeld()`, so it makes a passed deadline final unless it runs inside `peek()`. */
+/** Calls `assertHeld()`, so it makes a passed deadline final. */
 export function leaseStatus(lease: Pick<Lease, "assertHeld">): "held" | "released" | "lost" {
   try {
     lease.assertHeld();
