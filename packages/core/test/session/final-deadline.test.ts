@@ -98,7 +98,8 @@ it("set() of a kept znode after a stall lets an unread response save the session
 
 it("a shutdown's poll of the holds after a stall lets an unread response save the session", async () => {
   const holds = holdsOf(opened.client);
-  const lease = await holds.add("lock /l", stall());
+  const lease = stall();
+  await holds.add("lock /l", lease, () => provisionalValidUntil(lease));
   const waiting = holds.waitForCurrent(() => 1_000);
   readResponse();
   await vi.advanceTimersByTimeAsync(300);
