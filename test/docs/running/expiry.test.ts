@@ -17,12 +17,15 @@ import { startBlock } from "./start-block.ts";
 const isLongRunning = ({ name, code }: CodeBlock): boolean =>
   scenes[name]?.isEndless === true || /for await|while \(|for \(;;|setInterval|SIG(TERM|INT)|\.listen\(/.test(code);
 
-/** It names signals, but only exports a function and opens no session. packaging/next.test.ts runs it in Next.js. */
-const nextShutdown = "docs/operating/frameworks.md#graceful-shutdown";
+/** These only export a function, and open no session. packaging/next.test.ts runs the first in Next.js. */
+const withoutSession = new Set([
+  "docs/operating/frameworks.md#graceful-shutdown",
+  "docs/recipes/queues.md#streams-and-child-processes",
+]);
 
 const blocks = documents()
   .flatMap((document) => codeBlocks(document))
-  .filter(({ name }) => name !== nextShutdown)
+  .filter(({ name }) => !withoutSession.has(name))
   .filter((block) => isLongRunning(block) || block.name in expiries);
 const compiled = new CompiledBlocks(blocks);
 
