@@ -25,8 +25,8 @@ interface CallbackOptions {
   /** Names the lease in messages, such as `lock /locks/orders`. */
   readonly subject: string;
   readonly path: string;
-  /** Asks the callback to stop, as the lease's signal does. */
-  readonly stopSignal?: AbortSignal | undefined;
+  /** Each asks the callback to stop, as the lease's signal does. */
+  readonly stopSignals?: readonly (AbortSignal | undefined)[];
   /** Whether the recipe will discard the result, so that unfinished work is no error. Called only if there is some. */
   readonly isDiscarded?: () => boolean;
   /** The reason of the lease's signal after a failure. Default: a LeaseLostError with the reason `"released"`. */
@@ -69,14 +69,14 @@ function unfinishedWork(lease: CallbackLease, result: unknown, { subject, path }
 }
 
 function abortAfter(error: unknown, lease: CallbackLease, options: CallbackOptions): CallbackEnd<never> {
-  const { subject, stopSignal, abortReason } = options;
+  const { subject, stopSignals = [], abortReason } = options;
   const signal = peekSignal(lease);
   // After a blocked event loop, `assertHeld()` reports the loss before the signal does.
   if (!signal.aborted && error instanceof LeaseLostError && leaseStatus(lease) === "lost") {
     interrupt(lease, error);
     return { kind: "stopped", error };
   }
-  const isStopped = [signal, stopSignal].some((each) => each?.aborted === true && isCausedBy(error, each));
+  const isStopped = [signal, ...stopSignals].some((each) => each?.aborted === true && isCausedBy(error, each));
   const message = `${subject} is being released: its callback failed`;
   interrupt(lease, abortReason?.(error) ?? new LeaseLostError(message, { reason: "released", cause: error }));
   return { kind: isStopped ? "stopped" : "failed", error };

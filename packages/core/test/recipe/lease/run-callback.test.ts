@@ -32,7 +32,10 @@ it.each([
   const callback = (): Promise<never> => Promise.reject(error);
   expect(await runCallback(lease, callback, options)).toEqual({ kind, error });
   const stopSignal = AbortSignal.abort(reason);
-  expect(await runCallback(new FakeLease(), callback, { ...options, stopSignal })).toEqual({ kind, error });
+  expect(await runCallback(new FakeLease(), callback, { ...options, stopSignals: [stopSignal] })).toEqual({
+    kind,
+    error,
+  });
 });
 
 it("runCallback() reports an AbortError as failed without a request to stop", async () => {
