@@ -60,17 +60,20 @@ describe("LeaderLatch", () => {
     }),
   );
 
-  it("run() repeats its warning of a hung callback with both remedies, until term.release()", () =>
-    scenario(async (open, warnings, world) => {
-      const latch = new LeaderLatch(await open(), "/leader");
-      const term = await new Promise<Term>((resolve) => void outcome(latch.run((held) => (resolve(held), hang()))));
-      await latch.resign();
-      await world.run("100s");
-      expect(warnings).toEqual(Array(3).fill(expect.stringMatching(/drainTimeoutMs.*term\.release\(\)/)));
-      await term.release();
-      await world.run("5m");
-      expect(warnings).toHaveLength(3);
-    }));
+  it.for([undefined, Number.POSITIVE_INFINITY])(
+    "run() with drainTimeoutMs %s repeats its warning of a hung callback with both remedies, until term.release()",
+    (drainTimeoutMs) =>
+      scenario(async (open, warnings, world) => {
+        const latch = new LeaderLatch(await open(), "/leader", { drainTimeoutMs });
+        const term = await new Promise<Term>((resolve) => void outcome(latch.run((held) => (resolve(held), hang()))));
+        await latch.resign();
+        await world.run("100s");
+        expect(warnings).toEqual(Array(3).fill(expect.stringMatching(/drainTimeoutMs.*term\.release\(\)/)));
+        await term.release();
+        await world.run("5m");
+        expect(warnings).toHaveLength(3);
+      }),
+  );
 
   it("term.release() hands over immediately after resign()", () =>
     scenario(async (open) => {
