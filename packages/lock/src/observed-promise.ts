@@ -2,6 +2,7 @@
  * How code uses a promise, or one that `then()`, `catch()` or `finally()` has derived from it.
  *
  * - `awaited`: another promise has adopted it, as `await`, `return` in an async function and `Promise.all()` do.
+ *   Libraries such as RxJS do that with two callbacks of `then()`.
  * - `callback`: a callback runs when it resolves. That callback may or may not resume the caller.
  */
 export type PromiseUse = "awaited" | "callback";
@@ -29,7 +30,9 @@ class ObservedPromise<T> extends Promise<T> {
     onValue?: ((value: T) => A | PromiseLike<A>) | null,
     onError?: ((error: unknown) => B | PromiseLike<B>) | null,
   ): Promise<A | B> {
-    if (typeof onValue === "function") this.#onUse(isResolveFunction(onValue) ? "awaited" : "callback");
+    if (typeof onValue === "function") {
+      this.#onUse(typeof onError === "function" || isResolveFunction(onValue) ? "awaited" : "callback");
+    }
     return new ObservedPromise(super.then(onValue, onError), this.#onUse);
   }
 

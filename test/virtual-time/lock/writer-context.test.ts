@@ -77,6 +77,13 @@ test("a nested write.acquire() that is awaited only after its slow writer has en
 test.each<[string, (call: Promise<unknown>) => Promise<unknown>]>([
   ["directly", (call) => call],
   [
+    "through both callbacks of then(), as RxJS does",
+    (call) =>
+      new Promise((resolve, reject) => {
+        call.then((value) => resolve(value), reject);
+      }),
+  ],
+  [
     "after then(), catch() and finally()",
     (call) =>
       call
