@@ -33,9 +33,9 @@ async function secondsToClose(signal: string | undefined, { providers = [], star
 }
 
 describe.for([
-  { signal: "SIGTERM", lastMoment: 25, lastMomentOfMutex: 25 },
-  { signal: undefined, lastMoment: 7, lastMomentOfMutex: 2 },
-])("close($signal)", ({ signal, lastMoment, lastMomentOfMutex }) => {
+  { signal: "SIGTERM", lastMoment: 25, lastMomentOfMutex: 25, lastMomentOfOld: 18 },
+  { signal: undefined, lastMoment: 7, lastMomentOfMutex: 2, lastMomentOfOld: 5 },
+])("close($signal)", ({ signal, lastMoment, lastMomentOfMutex, lastMomentOfOld }) => {
   let stops = 0;
   const stopInOneSecond = async (lease = currentLease()): Promise<void> => {
     await untilAborted(lease.signal);
@@ -56,11 +56,25 @@ describe.for([
   }
   const method = { providers: [Importer], start: (app: NestApplicationContext) => app.get(Importer).work("/lock") };
 
-  test("stops an old locked method immediately if nothing else is running", () =>
-    expectStops(1, 1, { ...method, afterMs: 60_000 }));
-
   test("stops a young locked method at the last moment", () =>
     expectStops(1, lastMoment + 1, { ...method, afterMs: 500 }));
+
+  test("waits for an old locked method as long as that leaves it time to stop", () =>
+    expectStops(1, lastMomentOfOld + 1, { ...method, afterMs: 60_000 }));
+
+  test("stops an old callback of the injected client's mutex immediately if nothing else is running", () =>
+    expectStops(1, 1, { start: (app) => new Mutex(app.get(Client), "/lock").run(stopInOneSecond), afterMs: 60_000 }));
+
+  test("stops a job's locked method that has started after the last moment of a plain close()", () => {
+    class Reporter extends Importer {
+      @RunOnSchedule("/job", { every: "1s" })
+      async report(): Promise<void> {
+        await pause(9_000);
+        await this.work("/lock");
+      }
+    }
+    return expectStops(1, signal === undefined ? 9 : 26, { providers: [Reporter], afterMs: 2_000 });
+  });
 
   test("stops a young callback of the injected client's mutex at the last moment", () =>
     expectStops(1, lastMomentOfMutex + 1, {
@@ -78,16 +92,19 @@ describe.for([
     return expectStops(1, lastMoment + 1, { providers: [Reporter], afterMs: 60_000 });
   });
 
-  test("stops lifelong callbacks again that have retried during a slow hook", () => {
+  test.for([
+    { hookMs: 700, count: 2, seconds: 2 },
+    { hookMs: 2_000, count: 4, seconds: 4 },
+  ])("restarts retrying lifelong callbacks only during a slow hook: $hookMs ms", ({ hookMs, count, seconds }) => {
     class Database {
-      onApplicationShutdown = () => pause(1_000);
+      onApplicationShutdown = () => pause(hookMs);
     }
     const work = async (mutex: Mutex): Promise<void> => {
       while ((await mutex.run(stopInOneSecond).catch((error: unknown) => error)) instanceof LeaseLostError);
     };
     const start = (app: NestApplicationContext) =>
       Promise.all(["/a", "/b"].map((path) => work(new Mutex(app.get(Client), path))));
-    return expectStops(4, 3, { providers: [Database], start, afterMs: 60_000 });
+    return expectStops(count, seconds, { providers: [Database], start, afterMs: 60_000 });
   });
 
   test("grants a hook the lock of a method that has stopped", () => {
@@ -95,6 +112,6 @@ describe.for([
       onApplicationShutdown = () => this.work("/lock", async () => void stops++);
     }
     const start = (app: NestApplicationContext) => app.get(Flushing).work("/lock");
-    return expectStops(2, 1, { providers: [Flushing], start, afterMs: 60_000 });
+    return expectStops(2, lastMomentOfOld + 2, { providers: [Flushing], start, afterMs: 60_000 });
   });
 });

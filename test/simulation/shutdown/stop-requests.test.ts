@@ -1,7 +1,8 @@
-import { type Client, connect, type Lease, LeaseLostError } from "@quorate/core";
+import { createServer } from "node:http";
+import { type Client, connect, type HttpApp, type Lease, LeaseLostError } from "@quorate/core";
 import { untilAborted } from "@quorate/core/internal";
 import { Mutex, ReadWriteLock, Semaphore } from "@quorate/lock";
-import { Schedule } from "@quorate/schedule";
+import { readSchedule, Schedule } from "@quorate/schedule";
 import { Queue } from "@quorate/sync";
 import { simulate } from "@quorate/testing/simulation";
 import { describe, expect, test } from "vitest";
@@ -71,15 +72,15 @@ test("shutdown() stops a callback that has got its lock during the call, before 
 
 type WorkerLock = { run(callback: (lease: Lease) => Promise<void>): Promise<void> };
 
-test.for<[string, (client: Client, worker: number) => WorkerLock, boolean]>([
+test.for<[string, (client: Client, index: number) => WorkerLock, boolean]>([
   ["one semaphore", (client) => new Semaphore(client, "/slots", { limit: 8 }), false],
-  ["their own mutexes", (client, worker) => new Mutex(client, `/worker-${worker}`, { reentrant: true }), true],
+  ["their own mutexes", (client, index) => new Mutex(client, `/worker-${index}`, { reentrant: true }), true],
   ["one read lock", (client) => new ReadWriteLock(client, "/data", { reentrant: true }).read, true],
 ])("shutdown() does not restart lifelong workers on %s that retry after LEASE_LOST", ([, create, isReentrant]) =>
   withClients(async (one) => {
     const events: string[] = [];
-    const workers = [300, 1_100].map(async (stopMs, worker) => {
-      const lock = create(one, worker);
+    const workers = [300, 1_100].map(async (stopMs, index) => {
+      const lock = create(one, index);
       const work = async ({ signal }: Lease): Promise<void> => {
         events.push("starts");
         await untilAborted(signal);
@@ -98,3 +99,123 @@ test.for<[string, (client: Client, worker: number) => WorkerLock, boolean]>([
     expect(await Promise.all(workers)).toMatchObject([{ code: "CLOSED" }, { code: "CLOSED" }]);
   }),
 );
+
+/** A callback that runs until it is asked to stop, and then takes its last step. */
+const worker =
+  (lastStep: () => Promise<unknown>) =>
+  async ({ signal }: Lease): Promise<void> => {
+    await untilAborted(signal);
+    await lastStep();
+  };
+
+test("a callback's last step gets a lock whose own lifelong callback has stopped", () =>
+  withClients(async (one) => {
+    const events: string[] = [];
+    const { read } = new ReadWriteLock(one, "/data");
+    const save = () => sleep(200).then(() => read.run(() => events.push("saved")));
+    const workers = [read.run(worker(async () => {})), new Mutex(one, "/b").run(worker(save))];
+    const stopped = Promise.allSettled(workers);
+    await sleep(60_000);
+    expect(await Promise.race([one.shutdown(), sleep(500).then(() => "waiting")])).toBeUndefined();
+    await stopped;
+    expect(events).toEqual(["saved"]);
+  }));
+
+test("a callback's last step runs again if the last moment has stopped a short run of it", () =>
+  withClients(async (one) => {
+    const saves: boolean[] = [];
+    const save = () =>
+      new Mutex(one, "/checkpoint").run(({ signal }) => sleep(400).then(() => saves.push(!signal.aborted)));
+    const running = new Mutex(one, "/a").run(async ({ signal }) => {
+      await Promise.race([sleep(25_800), untilAborted(signal)]);
+      await save().catch(save);
+    });
+    await sleep(1_000);
+    await Promise.allSettled([one.shutdown(), running]);
+    expect(saves).toEqual([false, true]);
+  }));
+
+test("the last moment asks a callback that has got its lock while another one was stopping", () =>
+  withClients(async (one) => {
+    const events: string[] = [];
+    const lifelong = new Mutex(one, "/a").run(worker(() => sleep(8_000)));
+    await sleep(60_000);
+    const request = new Mutex(one, "/request").run(() => sleep(20_000));
+    const late = sleep(21_000).then(() => new Mutex(one, "/b").run(worker(async () => events.push("asked"))));
+    const ended = Promise.allSettled([lifelong, request, late]);
+    await sleep(100);
+    void one.shutdown();
+    await sleep(25_500);
+    expect(events).toEqual(["asked"]);
+    await Promise.all([ended, one.closed]);
+  }));
+
+/** An application whose `hook` runs after its server has closed, as Fastify's `onClose` does. */
+function appWith(hook: () => Promise<unknown>, lastRequest: () => void = () => {}): HttpApp {
+  const server = createServer();
+  const close = async (): Promise<void> => {
+    lastRequest();
+    await new Promise((closed) => server.close(closed));
+    await hook();
+  };
+  return { server, close };
+}
+
+test.for([undefined, Number.POSITIVE_INFINITY])(
+  "shutdown() stops a lifelong callback before the close hooks, with timeoutMs %s",
+  (timeoutMs) =>
+    withClients(async (one) => {
+      const events: string[] = [];
+      const running = new Mutex(one, "/a").run(worker(() => sleep(3_000).then(() => events.push("stopped"))));
+      const stopped = running.catch(() => {});
+      await sleep(60_000);
+      const httpServers = [appWith(() => Promise.race([stopped, sleep(60_000)]).then(() => events.push("hook")))];
+      const stopping = one.shutdown({ httpServers, timeoutMs });
+      expect(await Promise.race([stopping, sleep(4_000).then(() => "waiting")])).toBeUndefined();
+      expect(events).toEqual(["stopped", "hook"]);
+    }),
+);
+
+test("a close hook can stop and await a worker that has retried after LEASE_LOST", () =>
+  withClients(async (one) => {
+    let isStopping = false;
+    const loop = async (): Promise<void> => {
+      const work = async ({ signal }: Lease): Promise<void> => {
+        while (!isStopping && !signal.aborted) await sleep(100);
+      };
+      for (;;) {
+        await new Mutex(one, "/a").run(work).catch(() => {});
+        if (isStopping) return;
+      }
+    };
+    const running = loop();
+    await sleep(60_000);
+    const hook = async (): Promise<void> => {
+      await sleep(50);
+      isStopping = true;
+      await Promise.race([running, sleep(60_000)]);
+    };
+    const stopping = one.shutdown({ httpServers: [appWith(hook)], timeoutMs: Number.POSITIVE_INFINITY });
+    expect(await Promise.race([stopping, sleep(4_000).then(() => "waiting")])).toBeUndefined();
+  }));
+
+test("the close hooks wait for a lock that the last request was still acquiring", () =>
+  withClients(async (one) => {
+    const events: string[] = [];
+    const startJob = (): void => void new Mutex(one, "/a").run(() => sleep(500).then(() => events.push("job")));
+    await one.shutdown({ httpServers: [appWith(async () => events.push("hook"), startJob)] });
+    expect(events).toEqual(["job", "hook"]);
+  }));
+
+test("a scheduled run that stops on its caller's signal after the drain has begun is interrupted", () =>
+  withClients(async (one, two) => {
+    const stop = new AbortController();
+    const job = async (): Promise<void> => {
+      void one.drain();
+      await sleep(10);
+      stop.abort("SIGTERM");
+      stop.signal.throwIfAborted();
+    };
+    await new Schedule(one, "/job", { every: "10m" }).run(job, { signal: stop.signal });
+    expect((await readSchedule(two, "/job"))?.history).toMatchObject([{ outcome: "interrupted" }]);
+  }));
