@@ -3,6 +3,7 @@ import { Test } from "@nestjs/testing";
 import { Client } from "@quorate/core";
 import { Mutex } from "@quorate/lock";
 import { QuorateModule } from "@quorate/nestjs";
+import { Queue } from "@quorate/sync";
 import { expect, test, vi } from "vitest";
 import { quorate } from "./support.ts";
 
@@ -10,9 +11,11 @@ test("a provider can construct a recipe with an automatic mock of the client", a
   @Injectable()
   class Orders {
     readonly mutex: Mutex;
+    readonly queue: Queue;
 
     constructor(client: Client) {
       this.mutex = new Mutex(client, "/locks/orders");
+      this.queue = new Queue(client, "/queues/orders");
     }
   }
   const mock = new Proxy({}, { get: (_, key) => (key === "then" ? undefined : vi.fn()) });

@@ -74,3 +74,14 @@ it("RunTimeout.assertNotExpired() throws at the deadline, even without the timer
   vi.advanceTimersByTime(1);
   expect(() => timeout.assertNotExpired()).toThrow("run /x: timed out after 50 ms");
 });
+
+it("waitForCallback() with an infinite drainTimeoutMs warns, and outlasts the session", async () => {
+  const logger = createLogger();
+  const ended = new AbortController();
+  const drainTimeoutMs = resolveDrainTimeoutMs(Number.POSITIVE_INFINITY, { op: "latch" });
+  const sessionEnded = AbortSignal.abort();
+  const waiting = waitForCallback({ ended: ended.signal, sessionEnded, drainTimeoutMs, subject: "x", logger });
+  await vi.advanceTimersByTimeAsync(60_000);
+  ended.abort();
+  expect([await waiting, logger.warn.mock.calls.length]).toEqual([true, 2]);
+});
