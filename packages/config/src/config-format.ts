@@ -1,11 +1,5 @@
-import {
-  type DecodedSize,
-  type DecodeResult,
-  Format,
-  isPromise,
-  type MaybePromise,
-  recordOrigins,
-} from "@quorate/core/internal";
+import { type DecodedSize, type DecodeResult, Format, isPromise, type MaybePromise } from "@quorate/core/internal";
+import { recordOrigins } from "@quorate/document";
 import { type ConfigCodec } from "./codecs.ts";
 
 /** A format that records the origins of the instances in its values. */

@@ -1,4 +1,5 @@
-import { type Child, groupBy, isSame } from "@quorate/core/internal";
+import { groupBy } from "@quorate/core/internal";
+import { type Child, isSame } from "@quorate/document";
 import {
   type Change,
   findParts,

@@ -1,4 +1,5 @@
-import { isRecord, isSame, member } from "@quorate/core/internal";
+import { isRecord } from "@quorate/core/internal";
+import { isSame, member } from "@quorate/document";
 import { maxCandidates, type OriginFinder } from "./origin-finder.ts";
 import { type Change, isCollection, isSameKind, type StoredPart } from "./stored-parts.ts";
 import { isSwitchWord } from "./yaml-spelling.ts";

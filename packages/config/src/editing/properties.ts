@@ -1,4 +1,4 @@
-import { type Child, type Syntax, scalarAt } from "@quorate/core/internal";
+import { type Child, type Syntax, scalarAt } from "@quorate/document";
 
 type DotProperties = typeof import("dot-properties");
 

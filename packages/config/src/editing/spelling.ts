@@ -1,4 +1,4 @@
-import type { Span } from "@quorate/core/internal";
+import type { Span } from "@quorate/document";
 
 /** Text that is written as it is, in place of a scalar or a key. A map with such a key is a `Map`. */
 export class Verbatim {

@@ -1,5 +1,6 @@
 import { types } from "node:util";
-import { type Child, isRecord, isSame, member, partnersOf, type Span } from "@quorate/core/internal";
+import { isRecord } from "@quorate/core/internal";
+import { type Child, isSame, member, partnersOf, type Span } from "@quorate/document";
 
 export type Key = string | number;
 

@@ -1,4 +1,5 @@
-import { EditError, isRecord, type SourceText, type Span } from "@quorate/core/internal";
+import { isRecord } from "@quorate/core/internal";
+import { EditError, type SourceText, type Span } from "@quorate/document";
 import { OriginFinder } from "./origin-finder.ts";
 import { PredecessorFinder } from "./predecessor-finder.ts";
 import { type Spelling, Verbatim } from "./spelling.ts";

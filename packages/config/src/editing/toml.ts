@@ -1,15 +1,15 @@
 import { types } from "node:util";
+import { isRecord } from "@quorate/core/internal";
 import {
   type Child,
   EditError,
   type Extent,
-  isRecord,
   lineAfter,
   lineBegin,
   Reader,
   type Span,
   type Syntax,
-} from "@quorate/core/internal";
+} from "@quorate/document";
 import { type Spelling, Verbatim } from "./spelling.ts";
 import { StoredText } from "./stored-text.ts";
 

@@ -1,4 +1,4 @@
-import { EditError, type Span } from "@quorate/core/internal";
+import { EditError, type Span } from "@quorate/document";
 import type { Spelling } from "./spelling.ts";
 
 /** YAML 1.1 reads these as booleans, and YAML 1.2 as strings. */

@@ -1,4 +1,4 @@
-import { isSame } from "@quorate/core/internal";
+import { isSame } from "@quorate/document";
 import { describe, expect, test } from "vitest";
 import { Seeded } from "../../../../test/faults/support/seeded.ts";
 import { loadCodec } from "../../src/codecs.ts";

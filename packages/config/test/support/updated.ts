@@ -1,5 +1,6 @@
-import { type Plan, planEdit, planUpdate, type Schema } from "@quorate/core/internal";
+import { type Schema } from "@quorate/core/internal";
 import { TypedValue } from "@quorate/core/recipe";
+import { type Plan, planEdit, planUpdate } from "@quorate/document";
 import type { CodecName } from "../../src/codecs.ts";
 import { loadCodec } from "../../src/codecs.ts";
 import { ConfigFormat } from "../../src/config-format.ts";

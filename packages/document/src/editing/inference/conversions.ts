@@ -1,4 +1,4 @@
-import { groupBy, isReference } from "../../values.ts";
+import { groupBy, isReference } from "@quorate/core/internal";
 import type { Path } from "../editor.ts";
 import { valueAt } from "../same.ts";
 import { normalizedScalar } from "./sources.ts";

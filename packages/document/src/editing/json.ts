@@ -1,4 +1,4 @@
-import { parseExactJson, stringifyExactJson } from "../exact-json.ts";
+import { parseExactJson, stringifyExactJson } from "@quorate/core/internal";
 import { Reader } from "./brackets.ts";
 import type { Syntax } from "./syntax.ts";
 

@@ -4,7 +4,7 @@
  *
  * @module
  */
-import { define, groupBy, isRecord, isReference, treeOf } from "../../values.ts";
+import { define, groupBy, isRecord, isReference, treeOf } from "@quorate/core/internal";
 import { type Members, member } from "../same.ts";
 
 /** A part of a schema's output. */

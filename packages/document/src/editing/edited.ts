@@ -1,8 +1,11 @@
-import { nextImmediate } from "../../time/timers.ts";
-import { type DecodeResult, type Format } from "../format.ts";
-import { decompress } from "../gzip.ts";
-import { withShortIntegers } from "../long-integers.ts";
-import { utf8 } from "../utf8.ts";
+import {
+  type DecodeResult,
+  decompress,
+  type Format,
+  nextImmediate,
+  utf8,
+  withShortIntegers,
+} from "@quorate/core/internal";
 import { edit, type Path, type Strategy } from "./editor.ts";
 import { EditError } from "./errors.ts";
 import { inexactNumbers } from "./exact-numbers.ts";

@@ -1,5 +1,4 @@
-import { leavesOf } from "../../leaves.ts";
-import { groupBy, isReference } from "../../values.ts";
+import { groupBy, isReference, leavesOf } from "@quorate/core/internal";
 import type { Path } from "../editor.ts";
 import { UnknownFormError } from "../errors.ts";
 import { numbersIn } from "../exact-numbers.ts";

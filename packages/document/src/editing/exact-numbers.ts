@@ -1,5 +1,4 @@
-import { replaced } from "../leaves.ts";
-import { roundedIntegersIn } from "../long-integers.ts";
+import { replaced, roundedIntegersIn } from "@quorate/core/internal";
 import { EditError } from "./errors.ts";
 
 const literal = /0[xob][\da-f_]+|\d[\d_]*(?:\.\d[\d_]*)?(?:e[+-]?\d+)?/gi;

@@ -1,4 +1,4 @@
-import { isRecord } from "../values.ts";
+import { isRecord } from "@quorate/core/internal";
 import { EditError } from "./errors.ts";
 import { assertExact, type InexactNumbers, numbersIn, withDistinctIntegers } from "./exact-numbers.ts";
 import { type Origins, withComments, withMoves } from "./moved-items.ts";

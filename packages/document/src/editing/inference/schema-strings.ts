@@ -4,9 +4,7 @@
  *
  * @module
  */
-import { partsOf } from "../../draft.ts";
-import type { DecodeResult } from "../../format.ts";
-import { define, isRecord, isReference, treeOf } from "../../values.ts";
+import { type DecodeResult, define, isRecord, isReference, partsOf, treeOf } from "@quorate/core/internal";
 import type { Path } from "../editor.ts";
 import { isSame, member, valueAt } from "../same.ts";
 import { type DraftPart, normalizedScalar, type Update } from "./sources.ts";

@@ -5,24 +5,33 @@
  */
 import { isDeepStrictEqual, types } from "node:util";
 import { getHeapStatistics } from "node:v8";
+import { type Znode } from "@quorate/core";
+import {
+  copyOf,
+  type DecodeResult,
+  decompress,
+  type EncodedValue,
+  exceededLimit,
+  findRoundedInteger,
+  type Invalid,
+  instancesIn,
+  isPlainObject,
+  isReference,
+  isSameBytes,
+  isShared,
+  partsOf,
+  roundedIntegersIn,
+  treeOf,
+} from "@quorate/core/internal";
+import { type TypedValue } from "@quorate/core/recipe";
 import type { Stat } from "@quorate/protocol";
-import type { Znode } from "../../operations/znode-types.ts";
-import { isPlainObject } from "../../runtime/realm.ts";
-import { isSameBytes } from "../../value/bytes.ts";
-import { hasEqualState, recordOrigins } from "../../value/class-instances.ts";
-import { partsOf } from "../../value/draft.ts";
-import { edited, yieldIfLarge } from "../../value/editing/edited.ts";
-import { EditError, UnknownFormError } from "../../value/editing/errors.ts";
-import { isUntouchedIn, mergedDocument } from "../../value/editing/inference/merge.ts";
-import { type DraftPart, type Links, linkDraft } from "../../value/editing/inference/sources.ts";
-import { isSame } from "../../value/editing/same.ts";
-import type { Syntax } from "../../value/editing/syntax.ts";
-import { type DecodeResult, type EncodedValue, exceededLimit } from "../../value/format.ts";
-import { decompress } from "../../value/gzip.ts";
-import type { Invalid } from "../../value/issues.ts";
-import { findRoundedInteger, roundedIntegersIn } from "../../value/long-integers.ts";
-import { copyOf, instancesIn, isReference, isShared, treeOf } from "../../value/values.ts";
-import type { TypedValue } from "./typed-value.ts";
+import { hasEqualState, recordOrigins } from "./class-instances.ts";
+import { edited, yieldIfLarge } from "./editing/edited.ts";
+import { EditError, UnknownFormError } from "./editing/errors.ts";
+import { isUntouchedIn, mergedDocument } from "./editing/inference/merge.ts";
+import { type DraftPart, type Links, linkDraft } from "./editing/inference/sources.ts";
+import { isSame } from "./editing/same.ts";
+import type { Syntax } from "./editing/syntax.ts";
 
 /** A value that was written, or that was stored already. */
 export interface Changed<Value> {

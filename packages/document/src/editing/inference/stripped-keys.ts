@@ -5,7 +5,7 @@
  * @module
  */
 import { inspect } from "node:util";
-import { isRecord, isReference } from "../../values.ts";
+import { isRecord, isReference } from "@quorate/core/internal";
 import type { Path } from "../editor.ts";
 import { UnknownFormError } from "../errors.ts";
 import { type Members, member, valueAt } from "../same.ts";

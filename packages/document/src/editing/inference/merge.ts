@@ -1,9 +1,13 @@
 import { types } from "node:util";
-import { partsOf } from "../../draft.ts";
-import { findDroppedEntries } from "../../dropped-entries.ts";
-import { type DecodeResult } from "../../format.ts";
-import { type Invalid } from "../../issues.ts";
-import { isRecord, isReference, isShared } from "../../values.ts";
+import {
+  type DecodeResult,
+  findDroppedEntries,
+  type Invalid,
+  isRecord,
+  isReference,
+  isShared,
+  partsOf,
+} from "@quorate/core/internal";
 import type { Path } from "../editor.ts";
 import { EditError, UnknownFormError } from "../errors.ts";
 import { isSame, type Members, member, valueAt } from "../same.ts";

@@ -1,4 +1,4 @@
-import { groupBy, isRecord } from "../values.ts";
+import { groupBy, isRecord } from "@quorate/core/internal";
 import { isSame } from "./same.ts";
 import { beginsLine, lineAfter, lineBegin, marginOf } from "./splices.ts";
 import type { Child, Span } from "./syntax.ts";
