@@ -25,6 +25,7 @@ import {
 } from "@quorate/core/internal";
 import { type TypedValue } from "@quorate/core/recipe";
 import type { Stat } from "@quorate/protocol";
+import { applyUpdate } from "./apply-update.ts";
 import { hasEqualState, recordOrigins } from "./class-instances.ts";
 import { edited, yieldIfLarge } from "./editing/edited.ts";
 import { EditError, UnknownFormError } from "./editing/errors.ts";
@@ -32,6 +33,7 @@ import { isUntouchedIn, mergedDocument } from "./editing/inference/merge.ts";
 import { type DraftPart, type Links, linkDraft } from "./editing/inference/sources.ts";
 import { isSame } from "./editing/same.ts";
 import type { Syntax } from "./editing/syntax.ts";
+import { assertKeepsEntries } from "./write-checks.ts";
 
 /** A value that was written, or that was stored already. */
 export interface Changed<Value> {
@@ -45,30 +47,10 @@ export type Plan<Value> =
 
 /** The points in which the recipes differ. */
 export interface UpdateRules {
-  /** See `TypedValue.applyUpdate()`. Default true. */
+  /** See `applyUpdate()`. Default true. */
   readonly keepsKind?: boolean;
   /** Whether a document that is exactly as the codec writes it is encoded again. That is faster than an edit. */
   readonly prefersEncoding?: boolean;
-}
-
-/**
- * Computes the result of an `edit()`: an `update()` without the schema, which then validates the result.
- *
- * @param untyped the same znode without the schema
- * @throws as `planUpdate()`
- */
-export async function planEdit<Value>(
-  typed: TypedValue<Value>,
-  untyped: TypedValue<unknown>,
-  syntax: Syntax | undefined,
-  node: Znode | undefined,
-  change: (draft: never) => unknown,
-  rules: UpdateRules = {},
-): Promise<Plan<Value>> {
-  const plan = await planUpdate(untyped, syntax, node, change, { ...rules, op: "edit" });
-  const data = (plan.kind === "write" ? plan.written.data : node?.data) ?? new Uint8Array();
-  const written = validated(typed, data, await typed.format.read(data), "edit");
-  return plan.kind === "write" ? { kind: "write", written } : { kind: "keep", stat: plan.stat, value: written.value };
 }
 
 /**
@@ -108,7 +90,7 @@ export async function planUpdate<Value>(
     source = withInstancesOf(value, twin) as Value;
   }
   const changed = async (draft: Value, observed?: Links["observed"]): Promise<unknown> => {
-    const next = await typed.applyUpdate(node, draft, (observed?.(change) ?? change) as (draft: Value) => unknown, {
+    const next = await applyUpdate(typed, node, draft, (observed?.(change) ?? change) as (draft: Value) => unknown, {
       keepsKind,
       op,
     });
@@ -176,7 +158,7 @@ async function planReplacement<Value>(base: Base<Value>, isStable: boolean): Pro
     if (!hasInstances || isSameBytes(await bytesOf(typed, next), await bytesOf(typed, value))) return kept;
   }
   const written = await typed.encode(next, op);
-  await typed.assertKeepsEntries(node, next, written, op, value);
+  await assertKeepsEntries(typed, node, next, written, op, value);
   const isUnchanged = kept !== undefined && isSameBytes(typed.format.packedLike(data, written.data), data);
   return isUnchanged ? kept : { kind: "write", written };
 }
@@ -238,7 +220,7 @@ async function planMerge<Value>(
   if (kept === undefined || syntax === undefined || !editsText) {
     const encoded = encodings.get(after.value) ?? (await typed.encode(after.value, op));
     // With a syntax, the merge has checked each written part.
-    if (syntax === undefined) await typed.assertKeepsEntries(node, after.value, encoded, op, value);
+    if (syntax === undefined) await assertKeepsEntries(typed, node, after.value, encoded, op, value);
     return { kind: "write", written: encoded };
   }
   const { data: text, decoded } = await edited(format, syntax, data, stored, after.value).catch(reject);
@@ -279,7 +261,7 @@ function summaryOf(error: unknown, editsStoredForm: boolean): string {
 }
 
 /** @param result what readers get for the data */
-function validated<Value>(
+export function validated<Value>(
   typed: TypedValue<Value>,
   data: Uint8Array,
   result: DecodeResult<Value>,

@@ -1,0 +1,61 @@
+import type { Znode } from "@quorate/core";
+import { contentOf, describeType, Format, isReference, kindOf, type Parts, partsOf } from "@quorate/core/internal";
+import type { TypedValue } from "@quorate/core/recipe";
+
+/**
+ * Calls the callback of an `update()`, and returns the value to store: its result, or else the draft. An arrow
+ * function without braces, such as `(draft) => draft.size = 8`, returns a value by accident. That value must not
+ * replace a stored object or array.
+ *
+ * @param keepsKind whether to reject `null`, an array for an object and the reverse, even if the draft is unchanged
+ * @throws the recipe's error for such a result; the errors of `change`
+ */
+export async function applyUpdate<Value>(
+  typed: TypedValue<Value>,
+  node: Znode | undefined,
+  draft: Value,
+  change: (draft: Value) => unknown,
+  { keepsKind, op = "update" }: { readonly keepsKind: boolean; readonly op?: string },
+): Promise<unknown> {
+  const parts = partsOf(draft);
+  const result = await change(draft);
+  if (result === undefined || result === draft) return draft;
+  const isChanged = hasChanged(parts);
+  const isPart = isReference(result) && (parts.has(result) || (isChanged && partsOf(draft).has(result)));
+  const isLeftover =
+    isChanged && Array.isArray(draft) && Array.isArray(result) && isByproduct(result, parts.get(draft) ?? [], draft);
+  if (!isPart && !isLeftover) {
+    if (kindOf(result) === kindOf(draft)) return result;
+    if (!isChanged && !keepsKind && (result === null || kindOf(result) !== "scalar")) return result;
+  }
+  // A schema can give the draft another kind than the stored value has.
+  const stored = await new Format(typed.format.codec, undefined).read(node?.data ?? null);
+  const kind = kindOf(stored.kind === "value" ? stored.value : typed.fallback);
+  if (kind === "scalar" || (kind === kindOf(result) && !isPart && !isLeftover)) return result;
+  const returned = isPart ? "a part of the draft" : Array.isArray(result) ? "an array" : describeType(result);
+  const summary = `the callback returned ${returned}, which would replace the whole ${kind}`;
+  const message = "to change the draft, use braces: (draft) => { draft.size = 8; }; to replace the value, call set()";
+  throw typed.invalidError(summary, { kind: "invalid", reason: "unencodable", issues: [{ path: [], message }] }, op);
+}
+
+/** Compares by identity, so the assignment of an equal object is a change too. */
+function hasChanged(parts: Parts): boolean {
+  return [...parts].some(([part, before]) => {
+    const after = contentOf(part);
+    return after.length !== before.length || after.some((item, index) => !Object.is(item, before[index]));
+  });
+}
+
+/**
+ * Whether an array is what `splice()` or an assigning `map()` returns for a changed array: it has none of the present
+ * items, or only removed ones.
+ */
+function isByproduct(result: readonly unknown[], before: readonly unknown[], after: readonly unknown[]): boolean {
+  if (result.length === after.length && result.every((item, index) => item === after[index])) return false;
+  const present = new Set(after);
+  if (!result.some((item) => present.has(item))) return true;
+  const removed = new Map<unknown, number>();
+  for (const item of before) removed.set(item, (removed.get(item) ?? 0) + 1);
+  for (const item of [...after, ...result]) removed.set(item, (removed.get(item) ?? 0) - 1);
+  return result.every((item) => (removed.get(item) ?? 0) >= 0);
+}
