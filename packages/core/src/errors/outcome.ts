@@ -39,3 +39,8 @@ export function withOutcome(error: unknown, outcome: Outcome): unknown {
 export function asNotApplied(error: unknown): unknown {
   return withOutcome(error, "not-applied");
 }
+
+/** For a read that precedes a write: use it as `reading.catch(throwNotApplied)`. */
+export function throwNotApplied(error: unknown): never {
+  throw asNotApplied(error);
+}

@@ -1,5 +1,5 @@
 import { type Client, QuorateError, ZnodeReplacedError } from "@quorate/core";
-import { asNotApplied } from "@quorate/core/internal";
+import { throwNotApplied } from "@quorate/core/internal";
 import type { AtomicCounter } from "../atomic-counter.ts";
 import { type ChangeOptions, type CounterChange, raiseToInitial } from "../counter/change-batcher.ts";
 import { CounterDataError, CounterDigitsError } from "../counter/number-layout.ts";
@@ -50,9 +50,7 @@ export class BlockSource {
       throw this.#reset("was deleted, restored or set back");
     }
     // Other generators may have advanced a recreated counter past the previous block.
-    const stat = await this.#client.exists(this.#counter.path, { signal }).catch((error: unknown) => {
-      throw asNotApplied(error);
-    });
+    const stat = await this.#client.exists(this.#counter.path, { signal }).catch(throwNotApplied);
     const czxid = stat?.czxid;
     this.#czxid ??= czxid;
     if (czxid !== undefined && czxid !== this.#czxid) throw this.#reset("was recreated");

@@ -2,7 +2,7 @@ import type { Stat } from "@quorate/protocol";
 import type { CallOptions } from "../../async/deadline.ts";
 import type { Client } from "../../client/client.ts";
 import { InvalidArgumentError } from "../../errors/client-errors.ts";
-import { asNotApplied } from "../../errors/outcome.ts";
+import { throwNotApplied } from "../../errors/outcome.ts";
 import { NoAuthError, NoNodeError } from "../../errors/server-errors.ts";
 import { quorumRead } from "../../operations/quorum-read.ts";
 import type { Znode } from "../../operations/znode-types.ts";
@@ -62,7 +62,7 @@ export async function assertKeepsValue(
     if (await hasLastingDescendant(client, path, options)) return true;
     // Another client may have deleted, recreated or written the znode.
     return !mayBeContainer(client, path, await client.exists(path, options));
-  }).catch((error: unknown) => Promise.reject(asNotApplied(error)));
+  }).catch(throwNotApplied);
   if (isKept) return;
   const message = `${path} is a directory: if a recipe created it, it is a container, which the servers delete with its value after its last child; move the value to a path of its own, such as ${path}-value, or create the znode with data before its children`;
   throw new InvalidArgumentError(message, { op: "set", path });
@@ -70,8 +70,7 @@ export async function assertKeepsValue(
 
 /** Like `assertKeepsValue()`, for a caller that has not read the znode. A write needs no read permission. */
 export async function assertPathKeepsValue(client: Client, path: string, options: CallOptions): Promise<void> {
-  const read = <T>(reading: Promise<T>): Promise<T | undefined> =>
-    ifReadable(reading).catch((error: unknown) => Promise.reject(asNotApplied(error)));
+  const read = <T>(reading: Promise<T>): Promise<T | undefined> => ifReadable(reading).catch(throwNotApplied);
   const stat = await read(client.exists(path, options));
   if (mayHoldProclamation(stat)) assertNotElection(path, await read(client.get(path, options)));
   await assertKeepsValue(client, path, stat, options);
