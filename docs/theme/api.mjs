@@ -6,7 +6,13 @@ import { Application, Comment, Converter, ReflectionKind } from "typedoc";
 
 const packages = resolve(import.meta.dirname, "../../packages");
 /** Only Quorate's own packages import these. */
-const hidden = ["@quorate/core/driver", "@quorate/core/internal", "@quorate/inspector/parts", "@quorate/lock/internal"];
+const hidden = [
+  "@quorate/core/driver",
+  "@quorate/core/internal",
+  "@quorate/document",
+  "@quorate/inspector/parts",
+  "@quorate/lock/internal",
+];
 
 /** A name that several modules export is documented in the first, so the modules for applications come first. */
 function entryPoints() {

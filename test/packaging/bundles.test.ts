@@ -13,7 +13,18 @@ const bundlers = {
   webpack: "5.113.0",
 };
 const parsers = ["yaml@2", "smol-toml@1", "dot-properties@1"];
-const bundled = ["protocol", "core", "lock", "leader", "liveness", "config", "registry", "schedule", "sync"];
+const bundled = [
+  "protocol",
+  "core",
+  "document",
+  "lock",
+  "leader",
+  "liveness",
+  "config",
+  "registry",
+  "schedule",
+  "sync",
+];
 
 const ways = ["esbuild esm", "esbuild cjs minified", "webpack esm", "rollup esm"];
 

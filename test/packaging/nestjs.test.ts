@@ -19,7 +19,9 @@ const releases: readonly (readonly [version: string, adapters: Adapters])[] = [
 ];
 
 async function install(version: string, adapters: Adapters): Promise<Consumer> {
-  const own = inject("tarballs").filter(({ name }) => /\/(protocol|core|lock|leader|schedule|sync|nestjs)$/.test(name));
+  const own = inject("tarballs").filter(({ name }) =>
+    /\/(protocol|core|document|lock|leader|schedule|sync|nestjs)$/.test(name),
+  );
   const platforms = Object.entries(adapters).map(([name, pinned]) => [
     `@nestjs/platform-${name.toLowerCase()}`,
     pinned,

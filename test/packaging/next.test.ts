@@ -72,7 +72,9 @@ const writeClientSample = (revision: number): Promise<void> =>
   consumer.write("zookeeper.js", `${clientSample}\nexport const revision = ${revision};\n`);
 
 beforeAll(async () => {
-  const tarballs = inject("tarballs").filter(({ name }) => /\/(protocol|core|config|lock|leader|registry)$/.test(name));
+  const tarballs = inject("tarballs").filter(({ name }) =>
+    /\/(protocol|core|document|config|lock|leader|registry)$/.test(name),
+  );
   consumer = await Consumer.install({
     ...Object.fromEntries(tarballs.map(({ name, file }) => [name, `file:${file}`])),
     next: "16.5.3",

@@ -29,7 +29,9 @@ let database: PostgresServer;
 beforeAll(async () => {
   database = await startPostgres();
   await database.query(schema);
-  const own = inject("tarballs").filter(({ name }) => /\/(protocol|core|lock|leader|schedule|sync|nestjs)$/.test(name));
+  const own = inject("tarballs").filter(({ name }) =>
+    /\/(protocol|core|document|lock|leader|schedule|sync|nestjs)$/.test(name),
+  );
   const dependencies = {
     ...Object.fromEntries(own.map(({ name, file }) => [name, `file:${file}`])),
     "@nestjs/common": "11.2.14",

@@ -5,7 +5,7 @@ import { Consumer } from "./consumer.ts";
 const oldest = "5.6.2";
 const compilers = [oldest, "7.0.2"];
 const tarballs = inject("tarballs").filter(({ name }) =>
-  /^@quorate\/(protocol|core|lock|leader|config|registry|liveness|sync|shards|schedule)$/.test(name),
+  /^@quorate\/(protocol|core|document|lock|leader|config|registry|liveness|sync|shards|schedule)$/.test(name),
 );
 let consumer: Consumer;
 

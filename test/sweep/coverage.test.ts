@@ -5,7 +5,18 @@ import { type Method, publicCalls, recipePackages } from "../support/recipes/pub
 import { scenarios } from "./scenarios/index.ts";
 import { runCase } from "./support/run-case.ts";
 
-const otherPackages = ["core", "inspector", "kerberos", "native", "nestjs", "otel", "protocol", "quorate", "testing"];
+const otherPackages = [
+  "core",
+  "document",
+  "inspector",
+  "kerberos",
+  "native",
+  "nestjs",
+  "otel",
+  "protocol",
+  "quorate",
+  "testing",
+];
 
 /** Functions and methods that need no scenario, by reason. */
 const exempt = {
