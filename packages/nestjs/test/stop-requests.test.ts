@@ -12,14 +12,18 @@ interface Scenario {
   readonly start?: (app: NestApplicationContext) => Promise<unknown>;
   /** The time between the start and the call of `close()`. */
   readonly afterMs: number;
+  readonly shutdownTimeoutMs?: number;
 }
 
 /** @returns how many seconds of virtual time `close()` has taken */
-async function secondsToClose(signal: string | undefined, { providers = [], start, afterMs }: Scenario) {
+async function secondsToClose(
+  signal: string | undefined,
+  { providers = [], start, afterMs, shutdownTimeoutMs }: Scenario,
+) {
   let seconds = Number.NaN;
   await simulate({ seed: 1 }, async (world) => {
     const { connectString: servers } = world.ensemble();
-    @Module({ imports: [QuorateModule.forRoot({ servers, logger: false })], providers })
+    @Module({ imports: [QuorateModule.forRoot({ servers, logger: false, shutdownTimeoutMs })], providers })
     class App {}
     const app = (await NestFactory.createApplicationContext(App, { logger: false })) as NestApplicationContext;
     start?.(app).catch(() => {});
@@ -61,6 +65,9 @@ describe.for([
 
   test("waits for an old locked method as long as that leaves it time to stop", () =>
     expectStops(1, lastMomentOfOld + 1, { ...method, afterMs: 60_000 }));
+
+  test("stops an old locked method without a timeout", () =>
+    expectStops(1, 19, { ...method, afterMs: 60_000, shutdownTimeoutMs: Number.POSITIVE_INFINITY }));
 
   test("stops an old callback of the injected client's mutex immediately if nothing else is running", () =>
     expectStops(1, 1, { start: (app) => new Mutex(app.get(Client), "/lock").run(stopInOneSecond), afterMs: 60_000 }));
@@ -109,9 +116,14 @@ describe.for([
 
   test("grants a hook the lock of a method that has stopped", () => {
     class Flushing extends Importer {
-      onApplicationShutdown = () => this.work("/lock", async () => void stops++);
+      onApplicationShutdown = () => this.flush();
+
+      @WithLock("/lock")
+      async flush(): Promise<void> {
+        stops++;
+      }
     }
     const start = (app: NestApplicationContext) => app.get(Flushing).work("/lock");
-    return expectStops(2, lastMomentOfOld + 2, { providers: [Flushing], start, afterMs: 60_000 });
+    return expectStops(2, lastMomentOfOld + 1, { providers: [Flushing], start, afterMs: 60_000 });
   });
 });

@@ -219,3 +219,18 @@ test("a scheduled run that stops on its caller's signal after the drain has begu
     await new Schedule(one, "/job", { every: "10m" }).run(job, { signal: stop.signal });
     expect((await readSchedule(two, "/job"))?.history).toMatchObject([{ outcome: "interrupted" }]);
   }));
+
+test.for([0, 24_900])("a last step with the same wrapper as a stopped worker runs, after a job of %d ms", (jobMs) =>
+  withClients(async (one) => {
+    const saves: boolean[] = [];
+    const slots = new Semaphore(one, "/slots", { limit: 8 });
+    const run = (callback: (lease: Lease) => Promise<unknown>) => slots.run((lease) => callback(lease));
+    const save = () => run(({ signal }) => sleep(100).then(() => saves.push(!signal.aborted)));
+    const stopped = Promise.allSettled([run(worker(async () => {})), run(worker(() => sleep(300).then(save)))]);
+    await sleep(60_000);
+    const job = new Mutex(one, "/job").run(() => sleep(jobMs));
+    await sleep(50);
+    await Promise.all([one.shutdown(), stopped, job]);
+    expect(saves).toEqual([true]);
+  }),
+);
