@@ -40,11 +40,50 @@ describe.for(["json", "yaml"] as const)("an integer beyond 2^53 in %s", (codec) 
       codec,
       schema: schema as z.ZodType<Fields, Fields>,
     });
-    await config.update((draft) => void (draft["n"] = 1n));
-    await config.edit((draft) => void (draft["ids"] = [id + 2n, 10n ** 18n]));
+    await config.update((draft) => void (draft["n"] = 1));
+    await config.edit((draft) => void (draft["ids"] = [id + 2n, 10 ** 18]));
     expect((await stored()).match(/\d+/g)).toEqual([`${id}`, "1", `${id + 2n}`, `${10n ** 18n}`]);
     await config.set({ ...config.value, n: 2 });
     expect((await stored()).match(/\d+/g)).toEqual([`${id}`, "2", `${id + 2n}`, `${10n ** 18n}`]);
+  });
+
+  test.for<[string, z.ZodType, unknown]>([
+    ["z.unknown()", z.unknown(), 1.7e18],
+    ["z.any() and a random default", z.object({ n: z.any(), r: z.number().default(Math.random) }), undefined],
+    ["z.bigint()", z.bigint(), 1_700_000_000_000_000_000n],
+  ])("keeps its type beside an id, under %s", async ([, part, expected]) => {
+    const at = expected === undefined ? `{"n": ${1.7e18}}` : 1.7e18;
+    await client.create("/app", `{"id": ${2 ** 60}, "at": ${at}, "rest": {"a": ${2 ** 60}, "b": ${id}}}`);
+    const rest = z.record(z.string(), z.unknown()).transform((fields) => new Map(Object.entries(fields)));
+    const schema = z.object({ id: z.coerce.bigint(), at: part, rest });
+    await using config = await ConfigWatcher.open(client, "/app", { codec, schema });
+    expect(config.value).toEqual({
+      id: 1152921504606847000n,
+      at: expected ?? { n: 1.7e18, r: expect.any(Number) },
+      rest: new Map<string, unknown>([
+        ["a", 2 ** 60],
+        ["b", id],
+      ]),
+    });
+  });
+
+  test("keeps its digits if the schema turns a string or a number into a string", async () => {
+    await client.create("/app", `{"id": ${id}, "max": ${id}}`);
+    const text = z.union([z.string(), z.number()]).transform((given) => `user-${given}`);
+    const schema = z.object({ id: text, max: z.number().transform((max) => max / 2) });
+    await using config = await ConfigWatcher.open(client, "/app", { codec, schema });
+    expect(config.value).toEqual({ id: `user-${id}`, max: 2 ** 52 });
+  });
+
+  test.for<[string, z.ZodType]>([
+    ["a bigint's refinement rejects it", z.coerce.bigint().refine((given) => given !== id)],
+    ["a string's refinement rejects it", z.coerce.string().endsWith("2")],
+    ["an open part's refinement rejects it", z.unknown().refine((given) => given !== id)],
+    ["the schema would make a bigint of its rounding", z.number().transform(BigInt)],
+  ])("is invalid if %s", async ([, part]) => {
+    await client.create("/app", `{"id": ${id}, "max": ${id + 10n}}`);
+    const opening = ConfigWatcher.open(client, "/app", { codec, schema: z.object({ id: part, max: z.number() }) });
+    await expect(opening).rejects.toMatchObject({ code: "CONFIG_INVALID", issues: [{ path: ["id"] }] });
   });
 
   test("makes set() reject its rounded number", async () => {
@@ -76,27 +115,113 @@ class Token {
   }
 }
 
-test.for<[unknown, string]>([
-  [Promise.resolve(1), "is a promise"],
-  [new Map([[1, 2]]), "is a Map or a Set"],
-  [/a/, "is of type RegExp"],
-  [new Error("failed"), "is of type Error"],
-  [new Token(), "has only private fields"],
-  [Number.NaN, "is NaN"],
-  [-Infinity, "is -Infinity"],
-  [new Date(Number.NaN), "is an invalid Date"],
-])("every write rejects a nested %o, and names its path", async ([part, reason]) => {
-  await client.create("/app", "{}");
-  const value = { list: [{ part }] };
-  const message = `list.0.part: ${reason}`;
-  await using config = await ConfigWatcher.open(client, "/app");
-  await expect(config.set(value)).rejects.toThrow(message);
-  await expect(config.edit((draft) => void Object.assign(draft as object, value))).rejects.toThrow("list.0.part: ");
-  await expect(ConfigWatcher.open(client, "/missing", { default: value })).rejects.toThrow(message);
-  await expect(new SharedValue(client, "/app").set(value)).rejects.toThrow(message);
-  await expect(new Queue(client, "/queue").put(value)).rejects.toThrow(message);
-  await expect(new ServiceRegistry(client).register({ ...instance, payload: value })).rejects.toThrow(message);
-  expect(await stored()).toBe("{}");
+type Options = { readonly schema?: z.ZodType | undefined };
+
+/** Each function writes a value, and returns what a reader gets. */
+describe.for<[string, (value: unknown, options: Options) => Promise<unknown>]>([
+  ...(["json", "yaml"] as const).map((codec): [string, (value: unknown, options: Options) => Promise<unknown>] => [
+    `a configuration in ${codec}`,
+    async (value, options) => {
+      await client.create("/app", '{"list":[]}');
+      await using config = await ConfigWatcher.open(client, "/app", { codec, ...options });
+      await config.set(value);
+      return config.value;
+    },
+  ]),
+  [
+    "a default",
+    async (value, options) => {
+      await using config = await ConfigWatcher.open(client, "/app", { default: value, ...options });
+      return config.value;
+    },
+  ],
+  ["a shared value", async (value, options) => (await new SharedValue(client, "/app", options).set(value)).value],
+  [
+    "a job",
+    async (value, options) => {
+      const queue = new Queue(client, "/queue", options);
+      await queue.put(value);
+      return (await queue.list())[0]?.value;
+    },
+  ],
+  [
+    "a payload",
+    async (payload, options) => {
+      const registry = new ServiceRegistry(client, options);
+      await registry.register({ ...instance, payload });
+      await using view = await registry.discover(instance.name);
+      return view.pick()?.payload;
+    },
+  ],
+])("a write of %s", ([name, write]) => {
+  const around = (part: z.ZodType): Options => ({ schema: z.object({ list: z.array(z.object({ part })) }) });
+  const lostInJson: [unknown, string][] = [
+    [new Map([[1, 2]]), "is a Map or a Set"],
+    [Object.assign(new Set([1]), { name: "ids" }), "is a Map or a Set"],
+    [Number.NaN, "is NaN"],
+    [-Infinity, "is -Infinity"],
+    [new Date(Number.NaN), "is an invalid Date"],
+  ];
+
+  describe.for([{}, around(z.unknown())])("without a conversion (case %#)", (options) => {
+    test.for<[unknown, string]>([
+      ...(name.endsWith("yaml") ? [] : lostInJson),
+      [Promise.resolve(1), "is a promise"],
+      [/a/, "is of type RegExp"],
+      [new Token(), "has only private fields"],
+      [new Error("failed"), "is of type Error"],
+      [Object.assign(new Error("failed"), { code: "E402" }), "is of type Error"],
+      [Buffer.from("PDF"), "is binary"],
+      [new Uint8Array([1]), "is binary"],
+      [new ArrayBuffer(1), "is of type ArrayBuffer"],
+      [5n, "is a bigint"],
+      [1234567890123456800n, "is a bigint"],
+    ])("rejects a nested %o, and names its path", async ([part, reason]) => {
+      await expect(write({ list: [{ part }] }, options)).rejects.toThrow(`list.0.part: ${reason}`);
+    });
+
+    test.for([id, 1.7e18, 2 ** 60])("delivers %o unchanged", async (part) => {
+      expect(await write({ list: [{ part }] }, options)).toEqual({ list: [{ part }] });
+    });
+  });
+
+  test("rejects a bigint that the schema would round", async () => {
+    await expect(write({ list: [{ part: id }] }, around(z.number()))).rejects.toThrow("list.0.part: is a bigint");
+  });
+
+  const bytes = z.union([
+    z.instanceof(Buffer),
+    z.object({ data: z.array(z.number()) }).transform(({ data }) => Buffer.from(data)),
+  ]);
+
+  test.for<[unknown, unknown, z.ZodType]>([
+    [5n, 5n, z.coerce.bigint()],
+    [5n, 5, z.coerce.number()],
+    [1234567890123456800n, 1234567890123456800n, z.coerce.bigint()],
+    [1234567890123456800n, "1234567890123456800", z.coerce.string()],
+    [Buffer.from("PDF"), Buffer.from("PDF"), bytes],
+  ])("delivers %o as %o if the schema converts it", async ([part, expected, schema]) => {
+    expect(await write({ list: [{ part }] }, around(schema))).toEqual({ list: [{ part: expected }] });
+  });
+});
+
+test.for([new Map([[1, 2]]), Object.assign(new Error("failed"), { code: "E402" }), Buffer.from("PDF"), Number.NaN])(
+  "edit() rejects a nested %o, and names its path",
+  async (part) => {
+    await client.create("/app", "{}");
+    const change = (draft: unknown): void => void Object.assign(draft as object, { list: [{ part }] });
+    await using config = await ConfigWatcher.open(client, "/app");
+    await expect(config.edit(change)).rejects.toThrow("list.0.part: ");
+    await expect(new SharedValue(client, "/app").edit(change)).rejects.toThrow("list.0.part: ");
+    expect(await stored()).toBe("{}");
+  },
+);
+
+test("edit() stores a bigint that the schema reads back", async () => {
+  await client.create("/app", '{"id":1}');
+  const shared = new SharedValue(client, "/app", { schema: z.object({ id: z.coerce.bigint() }) });
+  await shared.edit((draft) => void (draft.id = 5n));
+  expect((await shared.get()).value).toEqual({ id: 5n });
 });
 
 test("set() rejects a Map that the schema would rebuild from its empty form", async () => {

@@ -1,17 +1,17 @@
 import { assertDepth } from "./decoded-size.ts";
-import { type Bigints, exactNumber } from "./long-integers.ts";
+import { exactNumber } from "./long-integers.ts";
 import { endOfString, parseBoundedJson } from "./parse-json.ts";
 
 /** The fewest digits of an integer beyond 2^53. */
 const longDigits = 16;
 
-/** Like `parseBoundedJson()`, with bigints for integers beyond 2^53. @throws LimitError, SyntaxError */
-export function parseExactJson(text: string, bigints: Bigints = "rounded", maxDecodedBytes?: number): unknown {
+/** Like `parseBoundedJson()`, with a bigint for each integer whose digits a number would change. @throws LimitError, SyntaxError */
+export function parseExactJson(text: string, maxDecodedBytes?: number): unknown {
   const value = parseBoundedJson(text, maxDecodedBytes);
   if (!mayHaveLongInteger(text)) return value;
   // A reviver of Node.js 20 does not receive a number's text.
   const quoted = withQuotedIntegers(text);
-  return quoted === text ? value : withDigits(value, JSON.parse(quoted), bigints, 0);
+  return quoted === text ? value : withDigits(value, JSON.parse(quoted), 0);
 }
 
 /** Reads only every 16th character of most documents. */
@@ -46,13 +46,13 @@ function withQuotedIntegers(text: string): string {
 }
 
 /** Changes `value` in place. `twin` is the same document with a string for each long integer. */
-function withDigits(value: unknown, twin: unknown, bigints: Bigints, depth: number): unknown {
-  if (typeof value === "number" && typeof twin === "string") return exactNumber(twin, value, bigints);
+function withDigits(value: unknown, twin: unknown, depth: number): unknown {
+  if (typeof value === "number" && typeof twin === "string") return exactNumber(twin, value);
   if (typeof value !== "object" || value === null) return value;
   assertDepth(depth);
   const [fields, twins] = [value as Record<PropertyKey, unknown>, twin as Record<PropertyKey, unknown>];
   for (const key of Array.isArray(value) ? value.keys() : Object.keys(value))
-    fields[key] = withDigits(fields[key], twins[key], bigints, depth + 1);
+    fields[key] = withDigits(fields[key], twins[key], depth + 1);
   return value;
 }
 

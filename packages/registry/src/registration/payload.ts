@@ -14,11 +14,10 @@ interface PayloadOptions {
 export function checkPayload(instance: ServiceInstance, options: PayloadOptions, op: "register" | "update"): void {
   const { payload, path } = instance;
   const { schema, springCloud = false } = options;
-  if (schema === undefined) return;
   const context = { op, path };
   if (payload !== null && payload !== undefined) checkedPayload(payload, schema, context);
   // A schema that rejects the status of a drain must not prevent that drain.
-  const stored = payloadAsRead({ ...instance, enabled: true }, springCloud, op);
+  const stored = payloadAsRead({ ...instance, enabled: true }, schema, springCloud, op);
   checkedPayload(stored, schema, context, hintFor(payload, springCloud));
 }
 

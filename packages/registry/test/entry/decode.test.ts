@@ -149,7 +149,7 @@ describe("the entry format", () => {
   it("encodeInstance() rejects a payload that cannot be serialized as JSON", () => {
     const cyclic: { self?: unknown } = {};
     cyclic.self = cyclic;
-    for (const payload of [cyclic, { big: Number.NaN }]) {
+    for (const payload of [cyclic, { big: Object(1n) }]) {
       expect(() => encodeInstance(instance("1", { payload }))).toThrow(
         expect.objectContaining({ code: "INVALID_ARGUMENT" }),
       );
@@ -177,6 +177,11 @@ describe("decodeInstance() with a schema", () => {
     expect(message).toMatch(/ zone: .*; weight: /);
     expect(message).not.toContain("secret");
     expect(errorOf(JSON.stringify({ ...full, payload: null }), schema).message).toContain("fails schema validation");
+  });
+
+  it("names a throw as the cause if zod returns a promise after it", () => {
+    const throwing = z.unknown().transform(() => new URL("invalid"));
+    expect(errorOf(JSON.stringify(full), throwing).message).toContain("schema threw an error");
   });
 
   it("rejects the entry if the schema is asynchronous or throws", () => {

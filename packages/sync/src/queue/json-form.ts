@@ -1,6 +1,6 @@
 /**
  * The type of a value after the `json` codec has written and read it. A `Date` is a string, an object with `toJSON()` is
- * the result of that method, a small bigint is a number, and methods are gone. A type that JSON preserves is unchanged.
+ * the result of that method, a bigint may be a number, and methods are gone. A type that JSON preserves is unchanged.
  */
 export type JsonForm<Value> = [Parsed<Value>] extends [Value] ? Value : Parsed<Value>;
 

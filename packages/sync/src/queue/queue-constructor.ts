@@ -5,6 +5,8 @@ import type { JsonForm } from "./json-form.ts";
 import type { QueueOptions } from "./options.ts";
 import { Queue as QueueClass } from "./queue.ts";
 
+type Converting = { readonly schema: object } | { readonly codec: "text" | "bytes" | object };
+
 interface QueueConstructor {
   /**
    * A queue of JSON values without a schema. Its items have the JSON form of `Value`, in which a `Date` is a string.
@@ -20,6 +22,27 @@ interface QueueConstructor {
   ): Queue<JsonForm<Value>, Value | JsonForm<Value>>;
   /**
    * A queue whose schema or codec turns each `Input` into a `Value`. Sends no request.
+   *
+   * @throws the errors of a queue without a schema
+   */
+  new <Value = unknown, Input = Value>(
+    client: Client,
+    path: string,
+    options: QueueOptions<Value, Input> & Converting,
+  ): Queue<Value, Input>;
+  /**
+   * A queue whose options may or may not have a schema or a codec, as those of the type `QueueOptions<Value>` do. Its
+   * items have either form. Sends no request.
+   *
+   * @throws the errors of a queue without a schema
+   */
+  new <Value = unknown>(
+    client: Client,
+    path: string,
+    options?: QueueOptions<Value, NoInfer<Value>>,
+  ): Queue<Value | JsonForm<Value>, Value>;
+  /**
+   * A queue with both types named, or whose options have a different `Input`. Sends no request.
    *
    * @throws the errors of a queue without a schema
    */

@@ -1,7 +1,7 @@
 import { describe, expect, expectTypeOf, test } from "vitest";
 import * as z from "zod";
 import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
-import { type Codec, type JsonForm, Queue } from "../../src/index.ts";
+import { type Codec, type JsonForm, Queue, type QueueOptions } from "../../src/index.ts";
 
 const path = "/jobs";
 
@@ -33,6 +33,17 @@ describe("the value of an item", () => {
     expectTypeOf(new Queue(client, path, { codec })).toEqualTypeOf<Queue<Date>>();
     expectTypeOf(new Queue<Date>(client, path, { codec })).toEqualTypeOf<Queue<Date>>();
     expectTypeOf(new Queue<Uint8Array>(client, path, { codec: "bytes" })).toEqualTypeOf<Queue<Uint8Array>>();
+  });
+
+  test("has either form if annotated options may lack a schema", async () => {
+    const client = await (await zookeeperForTest()).open();
+    const options: QueueOptions<Invoice> = { maxAttempts: 3 };
+    type Either = Queue<Invoice | { due: string }, Invoice>;
+    expectTypeOf(new Queue<Invoice>(client, path, options)).toEqualTypeOf<Either>();
+    expectTypeOf(new Queue(client, path, options)).toEqualTypeOf<Either>();
+    const converting: QueueOptions<Invoice, { due: unknown }> = { schema: z.object({ due: z.coerce.date() }) };
+    expectTypeOf(new Queue(client, path, converting)).toEqualTypeOf<Queue<Invoice, { due: unknown }>>();
+    expectTypeOf(new Queue(client, path, {} as QueueOptions<string>)).toEqualTypeOf<Queue<string>>();
   });
 
   test("keeps a type that JSON preserves, also in an annotation and a subclass", async () => {
