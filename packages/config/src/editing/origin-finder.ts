@@ -20,6 +20,7 @@ export const maxCandidates = 16;
  * method returns all candidates that are equally likely.
  */
 export class OriginFinder {
+  readonly #text: string;
   /** The stored scalars that equal a new one. Removed ones come first, and then overwritten ones. */
   readonly #byValue: ReadonlyMap<unknown, StoredPart[]>;
   /** The same scalars by key and value, and the entries whose unquoted key is not a string for every reader. */
@@ -30,8 +31,8 @@ export class OriginFinder {
   readonly #contained = new Map<Change, readonly StoredPart[]>();
   readonly #items = new Map<StoredPart, Map<unknown, StoredPart[]>>();
 
-  /** @param mayHaveTags false if the document certainly has no tag */
-  constructor(root: StoredPart, change: Change, mayHaveTags: boolean) {
+  constructor(text: string, root: StoredPart, change: Change) {
+    this.#text = text;
     const [values, keys] = [new Set<unknown>(), new Set<unknown>()];
     let hasCollection = false;
     const collect = ({ value, key, changes, place }: Change): void => {
@@ -45,7 +46,7 @@ export class OriginFinder {
       if (keyText !== undefined && keys.has(key)) return true;
       return isCollection(value) ? hasCollection && span.tag !== undefined : values.has(identityOf(value));
     };
-    const needsSearch = mayHaveTags || !isOneAssignment(change) || [...values].some(mayHaveSpelling);
+    const needsSearch = text.includes("!") || !isOneAssignment(change) || [...values].some(mayHaveSpelling);
     const byRank = groupBy(needsSearch ? findParts(root, matches) : [], rankOf);
     const found = ([] as StoredPart[]).concat(...[2, 1, 0].map((rank) => byRank.get(rank) ?? []));
     const scalars = found.filter(({ value }) => !isCollection(value));
@@ -66,7 +67,11 @@ export class OriginFinder {
     const { value, key, parent, place } = change;
     const inSources =
       parent === undefined ? [] : this.ofCollection(parent).flatMap((source) => this.#in(source, change));
-    if (inSources.length > 0) return inSources;
+    const isCopy = (part: StoredPart): boolean =>
+      typeof key !== "number" ||
+      !this.#isWholeFloat(part) ||
+      this.#continues(parent as Change, part.parent as StoredPart);
+    if (inSources.length > 0) return inSources.filter(isCopy);
     const isSwapped = ({ fate }: StoredPart): boolean =>
       place !== undefined && typeof fate === "object" && isSame(fate.now, place.value);
     // As in `draft.mode = { file: draft.mode }`.
@@ -75,27 +80,21 @@ export class OriginFinder {
     const isNeighbor = (part: StoredPart): boolean =>
       part.parent === parent?.place ||
       (parent !== undefined && this.ofCollection(parent).some((source) => source === part.parent));
-    const isRenamed = (part: StoredPart): boolean =>
-      isNeighbor(part) || (part.isRemoved && part.fate === undefined && sharesKey(part.parent, parent));
+    const keepsKey = (part: StoredPart): boolean =>
+      typeof key === "number" ? part.parent === parent?.place : part.key === key;
     // Under an unrelated key, a scalar is often equal by chance.
     const hasMoved = (part: StoredPart): boolean => {
-      if (isSwapped(part) || isWrapped(part)) return true;
+      if (isWrapped(part)) return true;
+      if (!keepsKey(part) && this.#isWholeFloat(part)) return false;
+      if (isSwapped(part)) return true;
       if (typeof key === "number" && typeof part.key === "number") {
         return (part.fate !== undefined && part.parent === parent?.place) || (part.isRemoved && place === undefined);
       }
       if (!part.isRemoved) return false;
-      return part.key === key || (place === undefined && (isRenamed(part) || isDistinctive(value)));
+      return part.key === key || (place === undefined && (isNeighbor(part) || isDistinctive(value)));
     };
     const moved = firstOf(this.#byValue, identityOf(value)).filter(hasMoved);
     return best(moved, (part) => Number(part.key === key) + Number(part.parent === parent?.place));
-  }
-
-  /** The stored scalars that a scalar without a known origin may come from, or may equal by chance. */
-  possibleOrigins(change: Change): readonly StoredPart[] {
-    const { value, parent } = change;
-    const displaced = firstOf(this.#byValue, identityOf(value)).filter((part) => rankOf(part) > 0);
-    const copied = parent === undefined ? [] : this.containedIn(parent).flatMap((source) => this.#in(source, change));
-    return [...displaced, ...copied];
   }
 
   /** The other stored collections whose parts are all in this one, as after `Object.assign()`. */
@@ -105,11 +104,6 @@ export class OriginFinder {
     const sources = this.#contained.get(change) ?? this.#candidates(change).filter(isContained);
     this.#contained.set(change, sources);
     return sources;
-  }
-
-  /** The stored scalars that had this value before the edit overwrote them. */
-  overwritten(value: unknown): readonly StoredPart[] {
-    return firstOf(this.#byValue, identityOf(value)).filter(({ fate }) => typeof fate === "object");
   }
 
   /** The stored parts that have this value and a tag. */
@@ -127,6 +121,17 @@ export class OriginFinder {
     const sources = this.#sources.get(change) ?? this.#findSources(change);
     this.#sources.set(change, sources);
     return sources;
+  }
+
+  /** Whether a list has the key of a stored list, or all of its items. Lists often share some numbers by chance. */
+  #continues(list: Change, stored: StoredPart): boolean {
+    const isItem = typeof list.key === "number" && typeof stored.key === "number";
+    return isItem || list.key === stored.key || this.containedIn(list).includes(stored);
+  }
+
+  /** As in `1.0`. Other languages would read an integer with that text as a float. */
+  #isWholeFloat({ value, span }: StoredPart): boolean {
+    return Number.isInteger(value) && /^[-+]?[\d_]*[.e]/i.test(this.#text.slice(span.start, span.end));
   }
 
   #findSources(change: Change): readonly StoredPart[] {
@@ -201,17 +206,6 @@ const mayHaveSpelling = (identity: unknown): boolean =>
 /** Fractions and dates are rarely equal by chance. */
 const isDistinctive = (scalar: unknown): boolean =>
   typeof scalar === "number" ? !Number.isInteger(scalar) : typeof scalar === "object";
-
-/** Whether a new map has one of the first keys of a stored one. */
-function sharesKey(stored: StoredPart | undefined, map: Change | undefined): boolean {
-  if (stored === undefined || map === undefined || map.place !== undefined) return false;
-  let left = maxCandidates;
-  for (const name of stored.parts.keys()) {
-    if (typeof name === "string" && map.changes.has(name)) return true;
-    if (--left === 0) break;
-  }
-  return false;
-}
 
 const rankOf = (part: StoredPart): number => (part.isRemoved ? 2 : Number(part.fate !== undefined));
 

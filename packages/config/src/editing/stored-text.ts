@@ -5,7 +5,7 @@ import { PredecessorFinder } from "./predecessor-finder.ts";
 import { type Spelling, Verbatim } from "./spelling.ts";
 import { type Change, changeOf, isCollection, isSameKind, type Key, partsOf, StoredPart } from "./stored-parts.ts";
 import { UsualText } from "./usual-text.ts";
-import { isSwitchWord, isTypedWord } from "./yaml-spelling.ts";
+import { isTypedWord } from "./yaml-spelling.ts";
 
 type Path = readonly PropertyKey[];
 
@@ -44,11 +44,11 @@ export class StoredText implements SourceText {
 
   keyAt(path: Path): string | undefined {
     const parent = this.#changeAt(path.slice(0, -1));
-    return parent && this.#keyIn(parent, path.at(-1) as string, path);
+    return parent && this.#keyIn(parent, path.at(-1) as string);
   }
 
   get #origins(): OriginFinder {
-    return (this.#originFinder ??= new OriginFinder(this.#stored, this.#root, this.#text.includes("!")));
+    return (this.#originFinder ??= new OriginFinder(this.#text, this.#stored, this.#root));
   }
 
   get #predecessors(): PredecessorFinder {
@@ -72,7 +72,7 @@ export class StoredText implements SourceText {
     const { start, end } = place.child.span;
     const entries = [...changes].map(([key, inner]) => {
       const at = [...path, key];
-      return [verbatim(this.#keyIn(change, key as string, at), key), this.#spelled(inner, at)] as const;
+      return [verbatim(this.#keyIn(change, key as string), key), this.#spelled(inner, at)] as const;
     });
     return new Map([[new Verbatim("<<"), new Verbatim(this.#text.slice(start, end))], ...entries]);
   }
@@ -83,7 +83,7 @@ export class StoredText implements SourceText {
     if (this.#usual.hasTags) this.#assertKeepsTag(change, path, keptTag);
     return this.#collection(value, path, (key, at) => {
       const spelled = this.#partOf(change, key, at);
-      return [typeof key === "string" ? this.#keyIn(change, key, at) : undefined, spelled];
+      return [typeof key === "string" ? this.#keyIn(change, key) : undefined, spelled];
     });
   }
 
@@ -104,7 +104,7 @@ export class StoredText implements SourceText {
 
   /** A part that the edit has not touched, but must write again. */
   #copied(part: StoredPart, path: Path): unknown {
-    if (!isCollection(part.value)) return verbatim(this.#textOf([part], path), part.value);
+    if (!isCollection(part.value)) return verbatim(this.#textOf(part), part.value);
     this.#assertUntagged(part, path);
     return this.#collection(part.value, path, (key, at, item) => {
       const inner = part.parts.get(key);
@@ -125,56 +125,46 @@ export class StoredText implements SourceText {
     return parts.some(([key]) => key instanceof Verbatim) ? new Map(parts) : Object.fromEntries(parts);
   }
 
+  /** A scalar keeps its text if it has moved. Any other scalar is new. */
   #scalar(change: Change, path: Path): string | undefined {
-    const { value, place } = change;
-    const origins = this.#origins.ofScalar(change);
-    if (origins.length > 0) return this.#textOf(origins, path);
+    const { value } = change;
+    const moved = new Set(this.#origins.ofScalar(change).map((part) => this.#textOf(part)));
+    if (moved.size === 1) return [...moved][0];
     const text = this.#replacement(change, path);
     const tag = text?.startsWith("!") === true ? text.split(" ", 1)[0] : undefined;
     if (this.#origins.tagged(value).some(({ span }) => span.hasOwnType === true && span.tag !== tag)) {
       throw new EditError("equals a value that has a tag, so it is unknown whether it needs that tag", path);
     }
-    // Each spelling of these means the same.
-    if (value === null || typeof value === "boolean") return text;
-    if (place === undefined && text === undefined && !Number.isInteger(value)) {
-      // As in `draft.previous = draft.version; draft.version = 2`. Whole numbers and switches are often equal by chance.
-      const previous = isSwitchWord(value) ? undefined : this.#textOf(this.#origins.overwritten(value), path);
-      if (previous !== undefined) return previous;
-    }
-    const others = this.#origins.possibleOrigins(change).flatMap((part) => this.#textOf([part], path) ?? []);
-    if (others.every((other) => other === text)) return text;
-    // A whole number in place of a float is right as a float, whether or not it was copied.
-    const isFloat = place !== undefined && /^-?\d+\.\d+$/.test(this.#text.slice(place.span.start, place.span.end));
-    if (isFloat && typeof value === "number" && others.every((other) => other === `${value}.0`)) return others[0];
-    throw new EditError(unknownOrigin, path);
+    return text;
   }
 
   /** The text that an assigned scalar takes from the one that it replaces. */
   #replacement(change: Change, path: Path): string | undefined {
     const texts = new Set<string | undefined>();
-    for (const { part, isCertain } of this.#predecessors.of(change)) {
+    const predecessors = this.#predecessors.of(change);
+    for (const { part, isCertain } of predecessors) {
       const text = this.#spelling.replacing?.(this.#text, part.span, change.value);
       if (text === undefined) this.#assertUntagged(part, path);
       else if (!isCertain && part.span.hasOwnType === true) {
-        throw new EditError("may replace a value that has a tag, so it is unknown whether it needs that tag", path);
+        throw new EditError(unknownTag, path);
       }
       texts.add(text);
     }
-    if (texts.size > 1) throw new EditError(unknownOrigin, path);
-    return [...texts][0];
+    if (texts.size > 1 && predecessors.some(({ part }) => part.span.hasOwnType === true)) {
+      throw new EditError(unknownTag, path);
+    }
+    return onlyOf(texts);
   }
 
-  #textOf(origins: readonly StoredPart[], path: Path): string | undefined {
-    const texts = new Set(origins.map(({ span, value }) => this.#spelling.of(this.#text, span, value)));
-    if (texts.size > 1) throw new EditError(unknownOrigin, path);
-    return [...texts][0];
+  #textOf({ span, value }: StoredPart): string | undefined {
+    return this.#spelling.of(this.#text, span, value);
   }
 
   #assertUntagged(part: StoredPart | undefined, path: Path): void {
     if (part?.span.hasOwnType === true) throw new EditError("would lose its tag", path);
   }
 
-  #keyIn(map: Change, key: string, path: Path): string | undefined {
+  #keyIn(map: Change, key: string): string | undefined {
     const own = map.places.get(key);
     if (own !== undefined) return own.child.keyText;
     if (!isTypedWord(key)) return undefined;
@@ -188,13 +178,15 @@ export class StoredText implements SourceText {
     const isOrigin = ({ isRemoved, parent }: StoredPart): boolean =>
       isRemoved || this.#origins.containedIn(map).some((source) => source === parent);
     const moved = (): StoredPart[] => this.#origins.ofEntry(key, map.changes.get(key)?.value).filter(isOrigin);
-    const texts = new Set((copied.length > 0 ? copied : moved()).map(({ child }) => child.keyText));
-    if (texts.size > 1) throw new EditError(unknownOrigin, path);
-    return [...texts][0];
+    return onlyOf(new Set((copied.length > 0 ? copied : moved()).map(({ child }) => child.keyText)));
   }
 }
 
-const unknownOrigin = "may be a copy of a stored value that has another spelling";
+const unknownTag = "may replace a value that has a tag, so it is unknown whether it needs that tag";
+
+/** The text on which all candidates agree; otherwise undefined, for the usual text. */
+const onlyOf = (texts: ReadonlySet<string | undefined>): string | undefined =>
+  texts.size === 1 ? [...texts][0] : undefined;
 
 const verbatim = (text: string | undefined, value: unknown): unknown =>
   text === undefined ? value : new Verbatim(text);

@@ -50,6 +50,7 @@ describe.each(["edit", "update"] as const)("%s()", (op) => {
       (d) => void d.b.push(1),
       "a: &a [off]\nb:\n  - off\n  - 1\n",
     ],
+    ["the floats of a copied list", "a: [1.0]\n", (d) => void (d.b = [...d.a, 2]), "a: [1.0]\nb:\n  - 1.0\n  - 2\n"],
     ["the text of a renamed scalar", "a: 0640\n", rename, "b: 0640\n"],
     [
       "the text of a renamed map",
@@ -101,12 +102,6 @@ describe.each(["edit", "update"] as const)("%s()", (op) => {
       "old: off\nto: {a: on}\n",
       deleteAndAssign({ a: "off" }),
       "to: {a: off}\n",
-    ],
-    [
-      "a float that equals a deleted one in place of one",
-      "old: 1.0\nto: {a: 0.5}\n",
-      deleteAndAssign({ a: 1 }),
-      "to: {a: 1.0}\n",
     ],
     [
       "the text of a scalar that moves with its key",
@@ -165,6 +160,32 @@ describe.each(["edit", "update"] as const)("%s()", (op) => {
     expect(await run(before, change)).toBe(after);
   });
 
+  test.each<[string, Change, string]>([
+    ["a: 1.2.3\nb: 1.3.0\n", (d) => ({ a: d.b, b: "1.4.0" }), "a: 1.3.0\nb: 1.4.0\n"],
+    ["a: 5s\nb: 10s\n", () => ({ a: "10s", b: "30s" }), "a: 10s\nb: 30s\n"],
+    ["a: 1.0\nb: 3\n", () => ({ a: 0.5, b: 1 }), "a: 0.5\nb: 1\n"],
+    ["a: 1.0\nb: 3\n", () => ({ a: 3, b: 1 }), "a: 3\nb: 1\n"],
+    ["a: 1.0\n", () => ({ a: 0.5, b: 1 }), "a: 0.5\nb: 1\n"],
+    ["a: 1.0\n", () => ({ b: 1 }), "b: 1\n"],
+    ["a: 1.10\n", () => ({ a: 2, b: 1.1 }), "a: 2\nb: 1.1\n"],
+    ["a: [1.0]\nb: [2, 3]\n", () => ({ b: [2, 3, 1] }), "b: [2, 3, 1]\n"],
+    ["old: 0600\nto: {a: 30}\n", deleteAndAssign({ a: 600 }), "to: {a: 600}\n"],
+    ["old: off\nto: {a: info}\n", deleteAndAssign({ a: "off" }), 'to: {a: "off"}\n'],
+    ["old: {w: 1.0}\nto: {a: b}\n", deleteAndAssign({ c: 1 }), "to: {a: b, c: 1}\n"],
+    ["a: [1.0, 0.5]\n", (d) => void (d.b = [1]), "a: [1.0, 0.5]\nb:\n  - 1\n"],
+    ["a: {w: 1.0}\nb: {w: 1}\n", (d) => void (d.c = { w: 1 }), "a: {w: 1.0}\nb: {w: 1}\nc:\n  w: 1\n"],
+  ])("writes a new value in its usual form if %j has an equal one (%#)", async (before, change, after) => {
+    expect(await run(before, change)).toBe(after);
+  });
+
+  test.each<[string, Change, string]>([
+    ["a = 1.0\nb = 3\n", () => ({ a: 0.5, b: 1 }), "a = 0.5\nb = 1\n"],
+    ["a = 1.0\nb = 3\n", () => ({ a: 3, b: 1 }), "a = 3.0\nb = 1\n"],
+    ["a = 1.0\n", () => ({ b: 1 }), "b = 1\n"],
+  ])("writes a new integer as an integer if the TOML %j has an equal float (%#)", async (before, change, after) => {
+    expect(await run(before, change, "toml")).toBe(after);
+  });
+
   test("keeps the floats and microseconds of a renamed TOML table", async () => {
     expect(await run("[a]\nr = 1.0\nat = 2024-05-01T07:30:00.123456Z\n", rename, "toml")).toContain(
       "b = { r = 1.0, at = 2024-05-01T07:30:00.123456Z }",
@@ -174,25 +195,14 @@ describe.each(["edit", "update"] as const)("%s()", (op) => {
   test.each<[string, string, Change]>([
     ["a number in place of a tagged string", "a: !env A\n", (d) => void (d.a = 5)],
     ["a map in place of a tagged string", "a: !env A\n", (d) => void (d.a = { b: 1 })],
-    ["a number that equals a deleted octal one", "old: 0600\nto: {a: 30}\n", deleteAndAssign({ a: 600 })],
-    ["a string that equals a deleted switch", "old: off\nto: {a: info}\n", deleteAndAssign({ a: "off" })],
     ["a string that equals a deleted tagged one", "old: !env admin\nrole: viewer\n", () => ({ role: "admin" })],
-    ["a new key that equals a float in a deleted map", "old: {w: 1.0}\nto: {a: b}\n", deleteAndAssign({ n: 1 })],
     ["another item in place of one with a tag", users, (d) => [d[0], { name: "z", pw: "literal" }]],
     ["other items in place of a tagged one", "[!env A, b]\n", () => ["x", "z"]],
     ["a copy of a string over one with another tag", "a: !env A\nb: !file /x\n", (d) => void (d.a = d.b)],
     ["a copy of a map that changes a tagged string", `a:\n${account}`, (d) => void (d.b = { ...d.a, pw: "B" })],
     ["a renamed map whose only string had a tag", "a: {pw: !env A}\n", () => ({ b: { pw: "B" } })],
-    [
-      "a copy over a map that differs in one number",
-      "a: {p: 1, v: 1.10}\nb: {p: 1, v: 1.9}\n",
-      (d) => void (d.b = { ...d.a }),
-    ],
-    ["a copy over a list that lacks one number", "a: [3.9, 3.10]\nb: [3.9]\n", (d) => void (d.b = [...d.a])],
-    ["a number that may have moved over another", "a: 1.9\nb: 1.10\n", (d) => ({ a: d.b, b: null })],
     ["a renamed list that has a tag", "a: !join [[x], [z]]\n", rename],
     ["a string that may be a copy of a tagged one", "a: !env A\n", (d) => void (d.b = d.a)],
-    ["a copy of one of two maps that differ only in spelling", 'a: {x: off}\nb: {x: "off"}\n', (d) => void (d.c = d.a)],
   ])("rejects %s, and names set()", async (_, before, change) => {
     await expect(run(before, change)).rejects.toMatchObject({
       code: "CONFIG_INVALID",

@@ -2,9 +2,11 @@ import type { Change } from "./updated.ts";
 
 /** No two of these decode to the same value, so the origin of a moved one is certain. */
 const scalars = [
-  ...["off", "Yes", "NO", '"on"', "1.10", "2.0", "0640", "0o17", "0x1F", "1e3", "10_000", "12:30:00", "~", "True"],
+  ...["off", "Yes", "NO", '"on"', "1.10", "0640", "0o17", "0x1F", "10_000", "12:30:00", "~", "True"],
   ...["2024-03-01", "2024-03-01T07:30:00Z", "'2025-01-01'", "!env TOKEN", '!env "A B"', "!!str 77", "word", ".inf"],
 ];
+/** These become integers if their own key is renamed. */
+const wholeFloats = ["2.0", "1e3"];
 const keys = ["host", "port", "404", '"500"', "on", "1.10", "007", "1234567890123456789"];
 
 // oxlint-disable-next-line typescript/no-explicit-any -- the tests mutate documents of any shape
@@ -19,13 +21,15 @@ export function randomYamlEdit(seed: number): { text: string; change: Change; ex
   };
   const take = (pool: string[]): string => pool.splice(below(pool.length), 1)[0] as string;
   const pool = [...scalars];
+  const one = take(pool);
+  pool.push(...wholeFloats);
   const map = (id: number): Document => {
     const names = [...keys];
     return Object.fromEntries([["id", String(id)], ...[1, 2, 3].map(() => [take(names), take(pool)])]);
   };
   const base = { ...map(101), inner: map(102) };
   const items = [map(103), map(104)];
-  const own = { one: take(pool), list: [take(pool), take(pool), take(pool)], items };
+  const own = { one, list: [take(pool), take(pool), take(pool)], items };
   const styled = (value: Document, margin: string): string => {
     if (below(3) === 0) return ` ${flow(value)}`;
     const lines = Object.entries(value).map(([key, item]) => {
