@@ -4,7 +4,7 @@ import { LeaderLatch } from "@quorate/leader";
 import { Group } from "@quorate/liveness";
 import { Mutex, Semaphore } from "@quorate/lock";
 import { ServiceRegistry } from "@quorate/registry";
-import { AtomicCounter, IdGenerator, Queue, SharedValue } from "@quorate/sync";
+import { AtomicCounter, Barrier, DoubleBarrier, IdGenerator, Queue, SharedValue } from "@quorate/sync";
 import { describe, expect, test } from "vitest";
 import { zookeeperForTest } from "../support/zookeeper.ts";
 
@@ -74,6 +74,25 @@ describe.for<[string, Use]>([
   test("a write rejects above a lock that has been released", async () => {
     const lock: Use = (client, path) => new Mutex(client, path).run(() => {});
     expect(await writeBeside(lock, "/orders/lock", write)).toMatchObject(rejected);
+  });
+
+  test.for<[string, Use]>([
+    ["a barrier that is set", (client, path) => new Barrier(client, path).set()],
+    ["a double barrier during a round", (client, path) => new DoubleBarrier(client, path, { members: 1 }).enter()],
+    ["a lock with a delay", (client, path) => new Mutex(client, path, { lockDelayMs: 1_000 }).acquire()],
+  ])("a write rejects above %s", async ([, recipe]) => {
+    expect(await writeBeside(recipe, "/orders/inner", write)).toMatchObject({
+      isWritten: false,
+      errors: [error, error],
+    });
+  });
+
+  test.for([
+    ["/orders/ready", "true"],
+    ["/orders/inner", '{"recipe":"lasagne"}'],
+  ] as const)("a value stays above %s with the data %s", async ([path, data]) => {
+    const create: Use = (client) => client.create(path, data, { parents: true });
+    expect(await writeBeside(create, path, write)).toEqual(kept);
   });
 
   test("a value stays in an empty znode that never had children", async () => {

@@ -1,7 +1,6 @@
 import { gunzipSync } from "node:zlib";
 import type { CachedNode } from "@quorate/core";
-import { ignoreError, isRevokedHolder, nodeName } from "@quorate/core/internal";
-import { barrierMarker } from "./layouts/barrier.ts";
+import { barrierMarker, ignoreError, isRevokedHolder, nodeName } from "@quorate/core/internal";
 import { cachedDeadLetterData } from "./layouts/dead-letters.ts";
 import { shortenedEntry } from "./layouts/service.ts";
 import { drainRecordStart, startsLikeDrainRecord } from "./layouts/vacant.ts";

@@ -7,12 +7,10 @@ import { NoAuthError, NoNodeError } from "../../errors/server-errors.ts";
 import { quorumRead } from "../../operations/quorum-read.ts";
 import type { Znode } from "../../operations/znode-types.ts";
 import { joinPath } from "../../znode/path.ts";
+import { hasTemporaryData, isQueuePath, mayBeTemporary } from "./temporary-znodes.ts";
 
 /** How many children are read concurrently. */
 const batchSize = 100;
-
-/** A queue's items, dead letters and their records are persistent, but the queue deletes them after use. */
-const queuePath = /\/(?:(?:items|failed)\/q-?\d+-.*\d{9}|(?:keys|details)\/(?:[\da-z]{18,20}|key-[\w-]{43,64}))$/;
 
 /** A proclamation starts with its term's fencing token: 16 hexadecimal digits and a line feed. */
 const proclamationHeaderBytes = 17;
@@ -79,16 +77,32 @@ export async function assertPathKeepsValue(client: Client, path: string, options
 /** The servers never delete a znode that is not ephemeral and has never had children, so its ancestors stay too. */
 async function hasLastingDescendant(client: Client, path: string, options: CallOptions): Promise<boolean> {
   const children = (await ifReadable(client.children(path, options))) ?? [];
-  const names = children.filter((name) => !queuePath.test(joinPath(path, name)));
+  const names = children.filter((name) => !isQueuePath(joinPath(path, name)));
   for (let start = 0; start < names.length; start += batchSize) {
     const paths = names.slice(start, start + batchSize).map((name) => joinPath(path, name));
     const stats = await Promise.all(paths.map((child) => ifReadable(client.exists(child, options))));
-    if (stats.some((stat) => stat?.ephemeralOwner === 0n && stat.cversion === 0)) return true;
+    const leaves = paths.flatMap((child, index) => {
+      const stat = stats[index];
+      return stat?.ephemeralOwner === 0n && stat.cversion === 0 ? [{ child, stat }] : [];
+    });
+    if (leaves.some(({ child, stat }) => !mayBeTemporary(child, stat))) return true;
+    for (const { child } of leaves) if (await hasLastingData(client, child, options)) return true;
     for (const child of paths.filter((_, index) => (stats[index]?.numChildren ?? 0) > 0)) {
       if (await hasLastingDescendant(client, child, options)) return true;
     }
   }
   return false;
+}
+
+/** A znode without read permission counts as lasting, as its stat suggests. */
+function hasLastingData(client: Client, path: string, options: CallOptions): Promise<boolean> {
+  return client.get(path, options).then(
+    ({ data }) => !hasTemporaryData(path, data),
+    (error: unknown) => {
+      if (error instanceof NoNodeError || error instanceof NoAuthError) return error instanceof NoAuthError;
+      throw error;
+    },
+  );
 }
 
 function ifReadable<T>(reading: Promise<T>): Promise<T | undefined> {

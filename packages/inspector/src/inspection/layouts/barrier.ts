@@ -1,10 +1,8 @@
 import type { CachedNode } from "@quorate/core";
+import { barrierMarker } from "@quorate/core/internal";
 import type { BarrierItem } from "../../view.ts";
 import type { Layout } from "./layout.ts";
 import { decodeText } from "./participant.ts";
-
-/** The data that `Barrier.set()` writes. */
-export const barrierMarker = '{"recipe":"barrier"}';
 
 /** Barriers of `@quorate/sync`. Those of Curator, kazoo and earlier releases look like any other znode. */
 export const barrierLayout: Layout<BarrierItem> = {
