@@ -80,6 +80,8 @@ export class OriginFinder {
     const isNeighbor = (part: StoredPart): boolean =>
       part.parent === parent?.place ||
       (parent !== undefined && this.ofCollection(parent).some((source) => source === part.parent));
+    const isRenamed = (part: StoredPart): boolean =>
+      isNeighbor(part) || (part.isRemoved && part.fate === undefined && sharesKey(part.parent, parent));
     const keepsKey = (part: StoredPart): boolean =>
       typeof key === "number" ? part.parent === parent?.place : part.key === key;
     // Under an unrelated key, a scalar is often equal by chance.
@@ -91,7 +93,7 @@ export class OriginFinder {
         return (part.fate !== undefined && part.parent === parent?.place) || (part.isRemoved && place === undefined);
       }
       if (!part.isRemoved) return false;
-      return part.key === key || (place === undefined && (isNeighbor(part) || isDistinctive(value)));
+      return part.key === key || (place === undefined && (isRenamed(part) || isDistinctive(value)));
     };
     const moved = firstOf(this.#byValue, identityOf(value)).filter(hasMoved);
     return best(moved, (part) => Number(part.key === key) + Number(part.parent === parent?.place));
@@ -206,6 +208,17 @@ const mayHaveSpelling = (identity: unknown): boolean =>
 /** Fractions and dates are rarely equal by chance. */
 const isDistinctive = (scalar: unknown): boolean =>
   typeof scalar === "number" ? !Number.isInteger(scalar) : typeof scalar === "object";
+
+/** Whether a new map has one of the first keys of a stored one. */
+function sharesKey(stored: StoredPart | undefined, map: Change | undefined): boolean {
+  if (stored === undefined || map === undefined || map.place !== undefined) return false;
+  let left = maxCandidates;
+  for (const name of stored.parts.keys()) {
+    if (typeof name === "string" && map.changes.has(name)) return true;
+    if (--left === 0) break;
+  }
+  return false;
+}
 
 const rankOf = (part: StoredPart): number => (part.isRemoved ? 2 : Number(part.fate !== undefined));
 
