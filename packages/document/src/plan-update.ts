@@ -29,10 +29,11 @@ import { applyUpdate } from "./apply-update.ts";
 import { hasEqualState, recordOrigins } from "./class-instances.ts";
 import { edited, yieldIfLarge } from "./editing/edited.ts";
 import { EditError, UnknownFormError } from "./editing/errors.ts";
-import { isUntouchedIn, mergedDocument } from "./editing/inference/merge.ts";
-import { type DraftPart, type Links, linkDraft } from "./editing/inference/sources.ts";
 import { isSame } from "./editing/same.ts";
 import type { Syntax } from "./editing/syntax.ts";
+import { Draft } from "./editing/update/draft.ts";
+import { mergedDocument } from "./editing/update/merged-document.ts";
+import { isUnchanged, type Part } from "./editing/update/parts.ts";
 import { assertKeepsEntries } from "./write-checks.ts";
 
 /** A value that was written, or that was stored already. */
@@ -89,11 +90,9 @@ export async function planUpdate<Value>(
     if (stored.kind === "value") for (const each of [value, twin]) recordOrigins(each, stored.value);
     source = withInstancesOf(value, twin) as Value;
   }
-  const changed = async (draft: Value, observed?: Links["observed"]): Promise<unknown> => {
-    const next = await applyUpdate(typed, node, draft, (observed?.(change) ?? change) as (draft: Value) => unknown, {
-      keepsKind,
-      op,
-    });
+  const changed = async (draft: Value, linked?: Draft): Promise<unknown> => {
+    const run = (): unknown => (linked === undefined ? change(draft as never) : linked.run(change));
+    const next = await applyUpdate(typed, node, draft, run, { keepsKind, op });
     // Check the limits first, because comparing and editing are recursive.
     const exceeded = exceededLimit(next);
     if (exceeded !== undefined) throw typed.invalidError("the value is invalid", exceeded, op);
@@ -120,7 +119,7 @@ interface Base<Value> {
   /** The plan if nothing changes; undefined for the fallback value, which is not stored yet. */
   readonly kept: Plan<Value> | undefined;
   /** Runs the callback. */
-  readonly changed: (draft: Value, observed?: Links["observed"]) => Promise<unknown>;
+  readonly changed: (draft: Value, linked?: Draft) => Promise<unknown>;
 }
 
 /** Editing keeps several copies of the text and of the value in memory, and the position of each part. */
@@ -159,8 +158,8 @@ async function planReplacement<Value>(base: Base<Value>, isStable: boolean): Pro
   }
   const written = await typed.encode(next, op);
   await assertKeepsEntries(typed, node, next, written, op, value);
-  const isUnchanged = kept !== undefined && isSameBytes(typed.format.packedLike(data, written.data), data);
-  return isUnchanged ? kept : { kind: "write", written };
+  const isStoredAlready = kept !== undefined && isSameBytes(typed.format.packedLike(data, written.data), data);
+  return isStoredAlready ? kept : { kind: "write", written };
 }
 
 /**
@@ -174,7 +173,7 @@ async function planMerge<Value>(
   syntax: Syntax | undefined,
   editsText: boolean,
 ): Promise<Plan<Value>> {
-  const { typed, node, op, data, value, source, hasInstances, kept, changed } = base;
+  const { typed, node, op, data, value, source, kept, changed } = base;
   const { format } = typed;
   const stored = before.kind === "value" ? before.value : undefined;
   const failure = (error: EditError): Error => {
@@ -189,9 +188,9 @@ async function planMerge<Value>(
     if (kept !== undefined && isSame(result, value)) return kept;
     throw typed.invalidError(uneditable, { ...before, reason: "unencodable" }, op);
   }
-  const links = linkDraft(stored, format.hasSchema ? value : stored, draft);
-  const next = await changed(draft, links.observed);
-  if (kept !== undefined && isUntouched(links.root, next)) return kept;
+  const linked = new Draft(stored, format.hasSchema ? value : stored, draft);
+  const next = await changed(draft, linked);
+  if (kept !== undefined && isUntouched(linked.root, next)) return kept;
   const reject = async (error: unknown): Promise<never> => {
     // If set() would fail too, its error names the cause.
     if (!(error instanceof UnknownFormError) && format.codec.findIssue?.(next) !== undefined)
@@ -201,15 +200,16 @@ async function planMerge<Value>(
   const encodings = new Map<unknown, EncodedValue<Value>>();
   const read = async (document: unknown): Promise<DecodeResult<Value>> => {
     // A schema may mutate its input.
-    if (editsText) return format.validate(format.hasSchema ? treeOf(document, (leaf) => leaf) : document);
+    if (editsText) return format.validate(treeOf(document, (leaf) => leaf));
     const result = await format.write(document);
     encodings.clear();
     if (result.kind === "value") encodings.set(document, result);
     return result;
   };
   const normalize = syntax && ((leaf: unknown): unknown => syntax.normalize(leaf));
-  const after = await mergedDocument({ normalize, read }, { ...links, next }).catch(reject);
-  if (after.kind === "invalid") throw invalidChange(typed, after, hasInstances, op);
+  const target = { normalize, read: format.hasSchema ? read : undefined };
+  const after = await mergedDocument(target, linked, next).catch(reject);
+  if (after.kind === "invalid") throw invalidChange(typed, after, isUntouched(linked.root, stored), op);
   if (kept !== undefined && isSame(stored, after.value)) return kept;
   // A document with an integer that a number would round is always edited as text: see `isAsEncoded()`.
   if (editsText && format.hasSchema && format.codec.forSchema !== undefined) {
@@ -227,18 +227,18 @@ async function planMerge<Value>(
   return { kind: "write", written: validated(typed, text, await format.readDecoded(text, decoded), op) };
 }
 
-function isUntouched(root: DraftPart, next: unknown): boolean {
+function isUntouched(root: Part, next: unknown): boolean {
   try {
-    return isUntouchedIn(root, next);
+    return isUnchanged(root, next);
   } catch {
     // A circular output overflows the stack.
     return isDeepStrictEqual(next, root.output);
   }
 }
 
-function invalidChange<Value>(typed: TypedValue<Value>, invalid: Invalid, hasInstances: boolean, op: string): Error {
-  // A copy of an instance, as from structuredClone(), is not the instance's stored form.
-  const advice = hasInstances ? `; if the draft's instances are the cause, ${useEdit}` : "";
+/** @param isStoredForm whether the schema has left the stored value as it is */
+function invalidChange<Value>(typed: TypedValue<Value>, invalid: Invalid, isStoredForm: boolean, op: string): Error {
+  const advice = isStoredForm ? "" : `; if the schema's conversions or defaults are the cause, ${useEdit}`;
   return typed.invalidError(`the value is invalid${advice}`, invalid, op);
 }
 

@@ -57,7 +57,10 @@ describe.for<[string, (path: string) => Promise<Writer>]>([
 
   test.for([{}, { a: 1 }])("update() rejects an entry that the callback adds to %o", async (stored) => {
     const { writer, version } = await writerOf(stored);
-    await expect(writer.update((draft) => void draft.limits.set("b", 2))).rejects.toMatchObject(dropped);
+    await expect(writer.update((draft) => void draft.limits.set("b", 2))).rejects.toMatchObject({
+      issues: [{ path: ["limits"] }],
+      message: expect.stringContaining("edit()"),
+    });
     expect(await version()).toBe(0);
   });
 

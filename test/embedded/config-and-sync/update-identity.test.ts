@@ -36,15 +36,9 @@ describe.each(["ConfigWatcher", "SharedValue"])("%s.update()", (recipe) => {
   }
 
   test.each<[string, z.ZodType, string, Change]>([
-    [
-      "moving the copy of an item with a rounded id",
-      z.object({ a: items, b: items }),
-      `{"a":[{"id":${first},"n":1}],"b":[]}`,
-      (d) => void d.b.push({ ...d.a.pop() }),
-    ],
     ["removing one of two ids that round alike", ids, `[${first},${second}]`, (d) => void d.shift()],
     ["reordering ids that round alike", ids, `[${first},${second},5]`, (d) => d.toReversed()],
-    ["a changed copy of one of two items whose ids round alike", items, twins, (d) => [{ ...d[1], n: 3 }]],
+    ["a changed clone of an item with a rounded id", items, twins, (d) => [{ ...structuredClone(d[1]), n: 3 }]],
     [
       "a change of strings to which the schema adds as many as it filters out",
       z.array(z.string()).transform((all) => ["localhost", ...all.filter((host) => host !== "#b")]),
@@ -71,6 +65,7 @@ describe.each(["ConfigWatcher", "SharedValue"])("%s.update()", (recipe) => {
       `[${first},1000000000000000000]`,
     ],
     ["reversed large numbers", undefined, "[1500000000000000000, 5]", (d) => d.toReversed(), "[5,1500000000000000000]"],
+    ["a spread of an item with a rounded id", items, twins, (d) => [{ ...d[1], n: 3 }], `[{"id":${second},"n":3}]`],
     ["the removal of a bigint", undefined, `[${first},${rounded},5]`, (d) => d.slice(1), `[${rounded},5]`],
     ["an item after ids that round alike", ids, `[${first},${second}]`, (d) => [...d, 5], `[${first},${second},5]`],
     ["the removal of an item whose id rounds like another", items, twins, (d) => [d[1]], `[{"id":${second},"n":2}]`],

@@ -84,15 +84,12 @@ describe.each([
     expect([await updated(1, () => [2]), await updated(null, () => ({ a: 1 }))]).toEqual([[2], { a: 1 }]);
   });
 
-  test("accepts the draft's kind if the schema converts the stored value into it", async () => {
-    const schema = z.union([z.array(z.string()).transform((hosts) => ({ hosts })), z.looseObject({})]);
-    expect(await updated(["a"], (draft: object) => ({ ...draft, size: 8 }), schema)).toEqual({ hosts: ["a"], size: 8 });
-  });
-
-  test("accepts the stored kind if the schema converts it into another", async () => {
-    const list = z.string().transform((text) => text.split(","));
-    expect(await updated("a", (draft: string[]) => draft.push("b") && draft.join(), list)).toBe("a,b");
-    const set = z.array(z.string()).transform((items) => new Set(items));
-    expect(await updated(["a"], (draft: Set<string>) => [...draft.add("b")], set)).toEqual(["a", "b"]);
+  test("rejects a change of a value that the schema converts into another kind, and names edit()", async () => {
+    const path = `/update-${randomUUID()}`;
+    await client.create(path, '"a"');
+    const schema: z.ZodType = z.string().transform((text) => text.split(","));
+    await using config = await ConfigWatcher.open(client, path, { schema });
+    const value = recipe === "SharedValue" ? new SharedValue(client, path, { schema }) : config;
+    await expect(value.update(() => "a,b")).rejects.toThrow("edit()");
   });
 });

@@ -109,18 +109,6 @@ describe.each([
       { pool: { size: 1, timeout: 5 } },
       (d) => void d.pool.size++,
     ],
-    [
-      "a token that is assigned to another item",
-      z.array(z.object({ host: z.string() })),
-      ["a", "b"].map((host) => ({ host, token: `of-${host}` })),
-      (d) => void Object.assign(d[1], d[0], { host: "b" }),
-    ],
-    [
-      "a copied token that only another member of a union has",
-      z.array(z.union([z.object({ kind: z.literal("a") }), z.object({ kind: z.literal("b"), token: z.string() })])),
-      ["a", "b"].map((kind) => ({ kind, token: `of-${kind}` })),
-      (d) => void d.push({ ...d[0] }),
-    ],
   ])("rejects a change that would store or lose %s", async (_, schema, stored, change) => {
     expect(await updated(schema, stored, change)).toBe("rejected");
   });
@@ -147,8 +135,8 @@ describe.each([
 
   test.each<[string, Change]>([
     ["a mutation", (d) => void Object.assign(d, { tls: true, port: 80 })],
-    ["a clone", (d) => Object.assign(structuredClone(d), { tls: true, port: 80 })],
-  ])("replaces a stored null with the default that %s assigns", async (_, change) => {
+    ["two assignments", (d) => void ([d.port, d.tls] = [80, true])],
+  ])("replaces a stored null with the default from %s", async (_, change) => {
     const schema = z
       .object({ tls: z.boolean(), port: z.number().nullish() })
       .transform(({ tls, port }) => ({ tls, port: port ?? (tls ? 443 : 80) }));
@@ -160,19 +148,10 @@ describe.each([
     expect(await updated(overridable, { ref: "$db" }, () => copy)).toEqual({ ref: "$db", n: 2 });
   });
 
-  test.each(["x", "y"])("stores the default in a literal with the host %s, but not in a spread", async (host) => {
+  test("does not store the default that the copy of an object has", async () => {
     const schema = z.object({ db: z.object({ host: z.string(), pool: z.number().default(4) }) });
-    const stored = { db: { host: "x" } };
-    expect(await updated(schema, stored, (d) => void (d.db = { host, pool: 4 }))).toEqual({ db: { host, pool: 4 } });
-    expect(await updated(schema, stored, (d) => void (d.db = { ...d.db, host }))).toEqual({ db: { host } });
-  });
-
-  test("stores a string that the schema also uses in the place of an invalid value", async () => {
-    const schema = z.record(z.string(), z.enum(["info", "warn"]).catch("info"));
-    expect(await updated(schema, { a: "trace", b: "warn" }, (d) => void (d.b = "info"))).toEqual({
-      a: "trace",
-      b: "info",
-    });
+    const result = await updated(schema, { db: { host: "x" } }, (d) => void (d.db = { ...d.db, host: "y" }));
+    expect(result).toEqual({ db: { host: "y" } });
   });
 
   test("stores an assignment that equals the default, and no other default", async () => {

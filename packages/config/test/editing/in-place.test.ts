@@ -265,19 +265,15 @@ describe("update() with a schema that transforms the document", () => {
     expect(result).toBe('{"timeout": "30s", "n": 1.0, "unknown": 1.10, "flags": ["x"]}');
   });
 
-  test("expects new values in the schema's input form", async () => {
-    const result = await updated("json", document, (d) => ({ ...d, timeout: "5s" }), schema);
-    expect(result).toBe('{"timeout": "5s", "n": 1.0, "unknown": 1.10}');
-    await expect(updated("json", document, (d) => void (d.timeout = 5), schema)).rejects.toMatchObject({
-      reason: "schema",
-    });
+  test.each(["5s", 5])("rejects %j for a key that the schema converts, and names edit()", async (timeout) => {
+    await expect(updated("json", document, (d) => ({ ...d, timeout }), schema)).rejects.toThrow("edit()");
   });
 
-  test("replaces a key that the schema renames, so that the old key does not shadow it", async () => {
+  test("rejects a change that the former name of its key would shadow", async () => {
     const renaming = z
       .object({ pool_size: z.number().optional(), poolSize: z.number().optional() })
       .transform(({ pool_size, poolSize }) => ({ poolSize: pool_size ?? poolSize }));
-    expect(await updated("json", '{"pool_size": 4}', resize, renaming)).toBe('{"poolSize": 5}');
+    await expect(updated("json", '{"pool_size": 4}', resize, renaming)).rejects.toThrow("edit()");
   });
 });
 

@@ -11,7 +11,7 @@ export interface RandomUpdate {
   readonly schema: z.ZodType;
   readonly stored: Loose;
   readonly change: (document: Loose) => void;
-  /** Whether a new object may or may not continue an old item. */
+  /** Whether the rule of `update()` lets it reject. */
   readonly isAmbiguous: boolean;
   /** Whether `written` is the stored document after the change. */
   readonly isRight: (written: unknown) => boolean;
@@ -97,39 +97,25 @@ export function randomUpdate(seed: number): RandomUpdate {
   };
   const expected = structuredClone(stored);
   change(expected);
-  // A copy in a new place cannot be told from a literal, so it states its default and its coerced port.
-  const asCopy = (one: Loose): Loose => (addsCopy(kinds) ? { weight: 1, ...one, port: Number(one.port) } : one);
-  // Neither the order of a list that the schema sorts nor the type of a coerced port has a meaning.
-  const canonical = (document: Loose): unknown => {
-    const canonicalList = (each: Loose[]): unknown =>
-      (sorts ? each.toSorted((a, b) => a[key].localeCompare(b[key])) : each)
-        .map(asCopy)
-        .map((one) =>
-          one.password === undefined || stored.main.concat(stored.spare).some((old) => old.password === one.password)
-            ? one
-            : { ...one, port: Number(one.port) },
-        );
-    return { ...document, main: canonicalList(document.main), spare: canonicalList(document.spare) };
-  };
   const has = (...some: string[]): boolean => some.some((kind) => kinds.has(kind));
+  const copies = has("copy", "copyAll", "renameCopy");
+  // A copy in a new place cannot be told from a literal, so it states its default and its coerced port.
+  const asCopy = (one: Loose): Loose => (copies ? { weight: 1, ...one, port: Number(one.port) } : one);
+  // The order of a list that the schema sorts has no meaning.
+  const canonicalList = (each: Loose[]): unknown =>
+    (sorts ? each.toSorted((a, b) => a[key].localeCompare(b[key])) : each).map(asCopy);
+  const canonical = (document: Loose): unknown => ({
+    ...document,
+    main: canonicalList(document.main),
+    spare: canonicalList(document.spare),
+  });
+  const moves = has("remove", "move", "reverse", "transfer");
   return {
     schema,
     stored,
     change,
-    isAmbiguous: isRenamedCopy(kinds) || addsCopy(kinds) || has("replace") || (has("add") && has("remove", "transfer")),
+    // A new item has the stored form. A spread can be traced only if its item has stripped keys.
+    isAmbiguous: sorts || has("add", "replace") || (copies && moves && !strips) || (derives && (copies || moves)),
     isRight: (written) => isDeepStrictEqual(canonical(written), canonical(expected)),
   };
-}
-
-function isRenamedCopy(kinds: ReadonlySet<string>): boolean {
-  return kinds.has("renameCopy") || (kinds.has("rename") && (kinds.has("copy") || kinds.has("copyAll")));
-}
-
-/** A copy counts as a new item in another list, or if it has both another identifier and another place. */
-function addsCopy(kinds: ReadonlySet<string>): boolean {
-  const has = (...some: string[]): boolean => some.some((kind) => kinds.has(kind));
-  return (
-    (has("transfer") && has("copy", "copyAll")) ||
-    (isRenamedCopy(kinds) && has("move", "reverse", "transfer", "add", "replace", "remove"))
-  );
 }

@@ -137,7 +137,7 @@ test.each([Range, Private, PartlyPrivate])(
   },
 );
 
-test("update() writes a field that the callback adds to an instance, even if toString() omits it", async () => {
+test("update() rejects a field that the callback adds to an instance, even if toString() omits it", async () => {
   class Endpoint {
     port: number | undefined;
     toString(): string {
@@ -147,8 +147,8 @@ test("update() writes a field that the callback adds to an instance, even if toS
   const endpoint = z.object({ port: z.number().optional() }).transform((data) => Object.assign(new Endpoint(), data));
   const schema = z.object({ endpoint, range: z.string().transform((text) => new Range(text)) });
   const { config, stored } = await watcherOf(schema, { endpoint: {}, range: "1" });
-  await config.update((draft) => void (draft.endpoint.port = 80));
-  expect(await stored()).toEqual({ endpoint: { port: 80 }, range: "1" });
+  await expect(config.update((draft) => void (draft.endpoint.port = 80))).rejects.toThrow("edit()");
+  expect(await stored()).toEqual({ endpoint: {}, range: "1" });
 });
 
 test("update() removes the right item from a list of instances with the same toJSON()", async () => {
@@ -275,9 +275,9 @@ test("a tree reports a codec's instance only if its znode changes", async () => 
   expect(paths).toEqual([["b"]]);
 });
 
-test("update() writes nothing if an assigned instance has the stored form", async () => {
+test("update() rejects a new instance, even if it looks like the one that it replaces", async () => {
   const schema = z.array(z.string().transform((text) => new Lazy(text)));
-  expect(await updated("json", '["1"]', () => [new Lazy("1")], schema)).toBeUndefined();
+  await expect(updated("json", '["1"]', () => [new Lazy("1")], schema)).rejects.toThrow("edit()");
 });
 
 test("a tree reports a nested instance without stored data, if the schema masks its source", async () => {
@@ -294,15 +294,15 @@ test("a tree reports a nested instance without stored data, if the schema masks 
   expect(paths).toEqual([["db", "login"]]);
 });
 
-test("update() accepts the stored form in place of an instance, and preserves the other instances", async () => {
+test("update() rejects the stored form in place of an instance", async () => {
   const schema = z.object({ list: z.array(z.string().transform((text) => new Compiled(text))) });
   const change: Change = (draft) => void (draft.list[0] = "3");
-  expect(await updated("json", '{"list":["1","2"]}', change, schema)).toBe('{"list":["3","2"]}');
+  await expect(updated("json", '{"list":["1","2"]}', change, schema)).rejects.toThrow("edit()");
 });
 
 test("update() rejects a shorter list of new redacted instances, and does not recommend set()", async () => {
   const schema = z.array(z.string().transform((text) => new Redacted(text)));
   await expect(updated("json", '["1","2"]', () => [new Redacted("1")], schema)).rejects.toThrow(
-    /change the stored form with edit\(\): .*assign its stored form/,
+    /change the stored form with edit\(\): .*is an instance/,
   );
 });

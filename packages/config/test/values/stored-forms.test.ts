@@ -24,7 +24,7 @@ describe("update() of a list whose schema strips a token", () => {
 
   test.for<[string, Item[], (list: Item[]) => Item[]]>([
     ["two of 400 items are removed", many, withoutTwo],
-    ["copies are reversed", [a, b, c], (list) => structuredClone(list).toReversed()],
+    ["copies are reversed", [a, b, c], (list) => list.map((item) => ({ ...item })).toReversed()],
     ["a copy keeps its name", [a, b], (list) => list.map((item, i) => ({ ...item, url: `${i}` })).toReversed()],
     ["a copy keeps its first unique string", [a, b], (list) => list.map((item) => ({ ...item, name: "same" }))],
     [
@@ -36,21 +36,20 @@ describe("update() of a list whose schema strips a token", () => {
       ],
     ],
     ["an item is renamed in place", [a, b], (list) => list.map((item, i) => (i ? Object.assign(item, fresh) : item))],
-    ["a new item is not in the place of the removed one", [a, b], (list) => [...list.slice(1), fresh]],
-    ["a new item has a token of its own", [a, b], ([x]) => [x as Item, { ...fresh, token: "x" }]],
   ])("keeps each token with its item if %s", async ([, stored, change]) => {
     expect(await after(schema, stored, change)).toEqual(change(structuredClone(stored)));
   });
 
   test.for<[string, Item[], (list: Item[]) => Item[]]>([
     ["the last item", [a, b], (list) => [...list.slice(0, -1), fresh]],
+    ["an item at another index", [a, b], (list) => [...list.slice(1), fresh]],
     ["the only item", [a], () => [fresh]],
     ["one of 400 items", many, (list) => withoutTwo(list).with(200, fresh)],
   ])("rejects a new object in the place of %s", async ([, stored, change]) => {
     await expect(after(schema, stored, change)).rejects.toMatchObject(namesEdit);
   });
 
-  test("pairs copies by position if the items have no identifier", async () => {
+  test("keeps the stripped keys of spreads if the items have no identifier", async () => {
     const stored = [
       { max: 5, note: "n" },
       { max: 9, note: "m" },
@@ -59,7 +58,7 @@ describe("update() of a list whose schema strips a token", () => {
     expect(await after(z.array(z.object({ max: z.number() })), stored, change)).toEqual(change(stored));
   });
 
-  test("pairs copies by position if their unique string is no longer unique", async () => {
+  test("keeps the stripped keys of spreads if their unique string is no longer unique", async () => {
     const stored = ["b", "c"].map((mode, port) => ({ port, mode, token: mode }));
     const change = (list: Item[]) => list.map((item) => ({ ...item, mode: "c" }));
     const modes = z.array(z.object({ port: z.number(), mode: z.string() }));
@@ -74,7 +73,7 @@ describe("update() of a list whose schema strips a token", () => {
     ]);
   });
 
-  test("pairs a copy by its id, although it has a unique string of the removed item", async () => {
+  test("keeps the stripped keys of a spread that has a unique string of the removed item", async () => {
     const stored = ["primary", "standby"].map((role, id) => ({ id, role, token: role }));
     const change = (list: Item[]) => list.slice(1).map((item) => ({ ...item, role: "primary" }));
     expect(await after(z.array(z.object({ id: z.number(), role: z.string() })), stored, change)).toEqual(
@@ -82,21 +81,19 @@ describe("update() of a list whose schema strips a token", () => {
     );
   });
 
-  test.for<[string, (name: string) => string, boolean]>([
-    ["renames", (name) => name, true],
-    ["renames and capitalizes", (name) => name.toUpperCase(), true],
-    ["renames and converts", (name) => `${name}.example.org`, false],
-  ])("removes the right item or rejects if the schema %s the key that it sorts by", async ([, convert, isKnown]) => {
-    const hosts = z.array(z.object({ name: z.string() }).transform(({ name }) => ({ host: convert(name) })));
+  test.for<[string, Change]>([
+    ["the removal of the first item", (draft) => void draft.shift()],
+    ["the removal of the last item", (draft) => void draft.pop()],
+    ["a change of an item", (draft) => void (draft[0].url = "x")],
+  ])("rejects %s if the schema sorts the list by a renamed key", async ([, change]) => {
+    const hosts = schema.transform((list) => list.map(({ name, url }) => ({ host: name, url: url.toUpperCase() })));
     const sorted = hosts.transform((list) => list.toSorted((x, y) => x.host.localeCompare(y.host)));
-    const result = await after(sorted, [b, a], (draft) => void draft.shift()).catch((error: unknown) => error);
-    expect(result).toMatchObject(isKnown ? [b] : namesEdit);
+    await expect(after(sorted, [b, a], change)).rejects.toMatchObject(namesEdit);
   });
 
-  test("keeps the stored order, and edits the right item, if the schema sorts the list", async () => {
-    const sorted = schema.transform((list) => list.toReversed());
-    const result = await after(sorted, [a, b, c], (draft) => void (draft[0].url = "x"));
-    expect(result).toEqual([a, b, { ...c, url: "x" }]);
+  test("rejects a new key in an item of a list that the schema reorders", async () => {
+    const reversed = z.array(z.looseObject({})).transform((list) => list.toReversed());
+    await expect(after(reversed, [a, b], (draft) => void (draft[0].on = true))).rejects.toMatchObject(namesEdit);
   });
 
   test("rejects if the schema omits stored items", async () => {
@@ -108,12 +105,8 @@ describe("update() of a list whose schema strips a token", () => {
 describe("update() with converted values", () => {
   const seconds = z.string().transform((text) => Number.parseInt(text, 10));
 
-  test("moves the stored forms of scalars", async () => {
-    expect(await after(z.array(seconds), ["1s", "2s", "3s"], (draft) => draft.toReversed())).toEqual([
-      "3s",
-      "2s",
-      "1s",
-    ]);
+  test("rejects a new order of converted scalars", async () => {
+    await expect(after(z.array(seconds), ["1s", "2s"], (draft) => draft.toReversed())).rejects.toMatchObject(namesEdit);
   });
 
   test("rejects if it cannot tell which of the sorted scalars was removed", async () => {
@@ -135,12 +128,12 @@ describe("update() with converted values", () => {
     expect(result).toEqual({ host: "b", password: "p" });
   });
 
-  test("writes a value that a new object states, if its default changes, but no generated default", async () => {
+  test("rejects a copy whose default would change, unless the schema generates that default", async () => {
     const database = (kind: string, port: number) =>
       z.object({ kind: z.literal(kind), port: z.number().default(port), run: z.number().default(Math.random) });
     const schema = z.union([database("pg", 5432), database("my", 3306)]);
-    const result = await after(schema, { kind: "pg" }, (draft) => ({ ...draft, kind: "my" }));
-    expect(result).toEqual({ kind: "my", port: 5432 });
+    await expect(after(schema, { kind: "pg" }, (draft) => ({ ...draft, kind: "my" }))).rejects.toMatchObject(namesEdit);
+    expect(await after(schema, { kind: "pg" }, (draft) => ({ ...draft, port: 1 }))).toEqual({ kind: "pg", port: 1 });
   });
 
   test("rejects an invalid change that the converted form of another key would make valid", async () => {
@@ -152,19 +145,11 @@ describe("update() with converted values", () => {
     await expect(updating).rejects.toMatchObject({ reason: "schema" });
   });
 
-  test("removes only the key that shadows a renamed one", async () => {
-    const schema = z
-      .object({ pool_size: z.number().optional(), poolSize: z.number().optional(), password: z.string() })
-      .transform((db) => ({ poolSize: db.pool_size ?? db.poolSize, password: db.password.replace("$", "resolved") }));
-    const result = await after(schema, { pool_size: 4, password: "$", owner: "ops" }, (draft) => void draft.poolSize++);
-    expect(result).toEqual({ poolSize: 5, password: "$", owner: "ops" });
-  });
-
-  test("writes a default of a moved object if its new place has another", async () => {
+  test("rejects a moved object whose new place has another default", async () => {
     const server = (port: number) => z.object({ host: z.string(), port: z.number().default(port) });
     const schema = z.object({ main: server(80), spare: server(81).optional() });
-    const result = await after(schema, { main: { host: "a" } }, (draft) => void (draft.spare = draft.main));
-    expect(result).toEqual({ main: { host: "a" }, spare: { host: "a", port: 80 } });
+    const moving = after(schema, { main: { host: "a" } }, (draft) => void (draft.spare = draft.main));
+    await expect(moving).rejects.toMatchObject(namesEdit);
   });
 
   test.for([

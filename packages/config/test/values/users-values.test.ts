@@ -70,16 +70,14 @@ test("a reader cannot mutate the Buffer of another reader", async () => {
   expect(config.value.toString("hex")).toBe("c0ffee");
 });
 
-test("update() writes an instance that was mutated or replaced, and keeps the others", async () => {
+test("update() writes a changed URL, rejects another changed instance, and keeps the untouched ones", async () => {
   const secret = z.string().transform((text) => new Secret(text));
   const url = z.string().transform((text) => new URL(text));
   const schema = z.object({ a: secret, url, kept: z.string().transform((text) => new Opaque(text)) });
   const text = '{"a": "1", "url": "http://a/", "kept": "k"}';
   expect(await updated("json", text, () => {}, schema)).toBeUndefined();
-  expect(await updated("json", text, (draft) => draft.a.write("2"), schema)).toBe(text.replace("1", "2"));
-  expect(await updated("json", text, (draft) => ({ ...draft, a: new Secret("2") }), schema)).toBe(
-    text.replace("1", "2"),
-  );
+  await expect(updated("json", text, (draft) => draft.a.write("2"), schema)).rejects.toThrow("edit()");
+  await expect(updated("json", text, (draft) => ({ ...draft, a: new Secret("2") }), schema)).rejects.toThrow("edit()");
   expect(await updated("json", text, (draft) => void (draft.url.host = "b"), schema)).toBe(text.replace("/a/", "/b/"));
 });
 

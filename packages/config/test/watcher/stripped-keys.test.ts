@@ -39,8 +39,7 @@ test.each<[string, Change]>([
 
 test.each<[string, Change]>([
   ["a list item", (d) => void (d.pools[0] = { pool: 13 })],
-  ["an equal list item", (d) => void (d.pools[0] = { pool: 3 })],
-  ["a nested object", (d) => void (d.stages.prod = { db: { pool: 5 } })],
+  ["a cloned list item", (d) => void (d.pools = structuredClone(d.pools).toReversed())],
 ])("update() rejects a new object in the place of %s with stripped keys", async (_, change) => {
   await expect(updated("json", text, change, schema)).rejects.toThrow(/edit\(\).*is a new object/s);
 });
@@ -48,9 +47,22 @@ test.each<[string, Change]>([
 test.each<[string, Change]>([
   ["comes with a shallow copy", (d) => void (d.stages.prod = { ...d.stages.staging })],
   ["is repeated in its list", (d) => void d.pools.push(d.pools[0])],
-  ["is the template of another", (d) => void d.named.push({ ...d.named[0], name: "c" })],
+  [
+    "is replaced by two copies",
+    (d) => void (d.named = d.named.flatMap((item: object) => [{ ...item }, resized(item)])),
+  ],
 ])("with stripped keys, update() rejects an object in two places that %s", async (_, change) => {
   await expect(updated("json", text, change, schema)).rejects.toThrow(/edit\(\).*two places/s);
+});
+
+test("update() keeps the stripped keys of an object that a literal replaces under its key", async () => {
+  const written = await updated("json", text, (d) => void (d.stages.prod = { db: { pool: 5 } }), schema);
+  expect(JSON.parse(written ?? "").stages.prod).toEqual({ db: { pool: 5, token: "p" } });
+});
+
+test("update() does not copy the stripped keys of a template", async () => {
+  const written = await updated("json", text, (d) => void d.named.unshift({ ...d.named[0], name: "c" }), schema);
+  expect(JSON.parse(written ?? "").named).toEqual([{ name: "c", pool: 1 }, ...document.named]);
 });
 
 test("update() accepts an object in two places that has only a redacting instance", async () => {
@@ -81,16 +93,9 @@ test.each([4, null, undefined])(
   "update() rejects a renamed key that would return to its default %s",
   async (fallback) => {
     const renaming = z.object({ size: z.number().optional() }).transform(({ size }) => ({ pool: size ?? fallback }));
-    await expect(updated("json", '{"size":6}', resized, renaming)).rejects.toThrow(/edit\(\).*its default/s);
+    await expect(updated("json", '{"size":6}', resized, renaming)).rejects.toThrow(/edit\(\).*another value/s);
   },
 );
-
-test("update() stores a renamed key that the schema also reads under its new name", async () => {
-  const both = z
-    .object({ size: z.number().optional(), pool: z.number().default(4) })
-    .transform(({ size, pool }) => ({ pool: size ?? pool }));
-  expect(JSON.parse((await updated("json", '{"size":6}', resized, both)) ?? "")).toEqual({ pool: 9 });
-});
 
 test.each([
   ["id", "name", 1],

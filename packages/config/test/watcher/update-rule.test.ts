@@ -1,0 +1,101 @@
+import { expect, test } from "vitest";
+import * as z from "zod";
+import { type Change, updated } from "../support/updated.ts";
+
+async function after(schema: z.ZodType, stored: unknown, change: Change): Promise<unknown> {
+  const text = JSON.stringify(stored);
+  return JSON.parse((await updated("json", text, change, schema)) ?? text);
+}
+
+const resolved = z.string().transform((text) => text.replace("PASSWORD", "hunter2"));
+const db = z.object({ host: z.string().default("a"), password: z.string().default("hunter2") });
+
+test("a loop over the draft of update() does not see a stripped key", async () => {
+  const disableAll: Change = (d) => {
+    for (const name of Object.keys(d)) d[name] = false;
+  };
+  const result = await after(z.object({ chat: z.boolean() }), { chat: true, billing: "v2" }, disableAll);
+  expect(result).toEqual({ chat: false, billing: "v2" });
+});
+
+test.each<[string, unknown, Change]>([
+  ["a key is assigned its own value", { db: {} }, (d) => void Object.assign(d.db, { ...d.db, host: "b" })],
+  ["the section is not stored", {}, (d) => void (d.db.host = "b")],
+  ["a spread replaces a section that is not stored", {}, (d) => ({ db: { ...d.db, host: "b" } })],
+])("update() does not store a default password if %s", async (_, stored, change) => {
+  expect(await after(z.object({ db: db.prefault({}) }), stored, change)).toEqual({ db: { host: "b" } });
+});
+
+test("update() does not store the default password of spreads that have moved", async () => {
+  const change: Change = (d) => d.toReversed().map((item: object) => ({ ...item }));
+  const stored = [{ host: "x", password: "own" }, { host: "y" }];
+  expect(await after(z.array(db), stored, change)).toEqual(stored.toReversed());
+});
+
+test.each<[string, z.ZodType, unknown, Change]>([
+  [
+    "a section whose keys have no defaults of their own",
+    z.object({ db: z.object({ host: z.string(), password: z.string() }).default({ host: "a", password: "hunter2" }) }),
+    {},
+    (d) => void (d.db.host = "b"),
+  ],
+  [
+    "the items of a default list",
+    z.object({ dbs: z.array(z.object({ key: z.string() })).default([{ key: "a" }, { key: "hunter2" }]) }),
+    {},
+    (d) => ({ dbs: d.dbs.slice(1).map((item: object) => ({ ...item })) }),
+  ],
+  [
+    "a resolved connection string",
+    z.object({ dsn: resolved }),
+    { dsn: "host=a password=PASSWORD" },
+    (d) => void (d.dsn = d.dsn.replace("host=a", "host=b")),
+  ],
+  [
+    "a default URL with a password",
+    z.object({
+      url: z
+        .string()
+        .default("pg://u:hunter2@a/db")
+        .transform((text) => new URL(text)),
+    }),
+    {},
+    (d) => void (d.url.port = "81"),
+  ],
+  [
+    "a string that is the fallback of an invalid one",
+    z.object({ mode: z.enum(["off", "on"]).catch("off") }),
+    { mode: "shadow" },
+    (d) => void (d.mode = "off"),
+  ],
+  [
+    "a union whose new member would read a stripped key",
+    z.union([z.object({ state: z.literal("idle") }), z.object({ state: z.string(), owner: z.string().optional() })]),
+    { state: "idle", owner: "a" },
+    () => ({ state: "failed" }),
+  ],
+])("update() rejects a change of %s, and names edit()", async (_, schema, stored, change) => {
+  await expect(after(schema, stored, change)).rejects.toThrow("edit()");
+});
+
+test("update() stores a number that is the fallback of an invalid value", async () => {
+  expect(await after(z.object({ n: z.number().catch(0) }), { n: "x" }, (d) => void (d.n = 0))).toEqual({ n: 0 });
+});
+
+test("update() keeps the stored form of a converted key that is assigned its own value", async () => {
+  const schema = z.object({ dsn: resolved, n: z.number() });
+  const result = await after(schema, { dsn: "PASSWORD", n: 1 }, (d) => void Object.assign(d, { ...d, n: 2 }));
+  expect(result).toEqual({ dsn: "PASSWORD", n: 2 });
+});
+
+test("update() stores a string that equals the default of another key with the same name", async () => {
+  const schema = z.object({ db, replicas: z.array(db.extend({ host: z.string() })) });
+  const result = await after(schema, { db: {}, replicas: [] }, (d) => void d.replicas.push({ ...d.db }));
+  expect(result).toEqual({ db: {}, replicas: [{ host: "a" }] });
+});
+
+test("update() accepts a new item if other objects have the same stripped key", async () => {
+  const schema = z.array(z.object({ to: z.string() }));
+  const stored = ["a", "b"].map((to) => ({ to, on: true }));
+  expect(await after(schema, stored, (d) => [...d, { to: "c", on: true }])).toEqual([...stored, { to: "c", on: true }]);
+});

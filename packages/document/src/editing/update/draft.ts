@@ -1,0 +1,65 @@
+/**
+ * Rule 1: the draft is the schema's output.
+ *
+ * @module
+ */
+import { isRecord, isReference } from "@quorate/core/internal";
+import { observeAssignments } from "./assignments.ts";
+import { childOf, hasStrippedKeys, isContainer, isReshaped, noPart, type Part } from "./parts.ts";
+
+/** Links each part of a draft to its stored value. */
+export class Draft {
+  readonly root: Part;
+  readonly #partsByObject = new Map<unknown, Part>();
+  /** An object that hides data has this key, with its index in `#marked`. A spread copies it, and no loop sees it. */
+  readonly #mark = Symbol("quorate.origin");
+  readonly #marked: Part[] = [];
+
+  /** @param draft a copy of `output`, for the callback */
+  constructor(stored: unknown, output: unknown, draft: unknown) {
+    this.root = this.#link(stored, output, draft, undefined);
+  }
+
+  /** Calls the callback with the draft. */
+  run(change: (draft: never) => unknown): unknown {
+    if (this.root.stored !== this.root.output) for (const part of this.objects()) observeAssignments(part);
+    return change(this.root.draft as never);
+  }
+
+  /** The parts that are objects, lists or instances. */
+  objects(): Iterable<Part> {
+    return this.#partsByObject.values();
+  }
+
+  /** Undefined unless the value is an object of the draft. */
+  partOf(value: unknown): Part | undefined {
+    return this.#partsByObject.get(value);
+  }
+
+  /** The part that the value is a spread of; undefined if it is none, or if that part hides no data. */
+  originalOf(value: unknown): Part | undefined {
+    const index: unknown = isRecord(value) ? Reflect.get(value, this.#mark) : undefined;
+    return typeof index === "number" ? this.#marked[index] : undefined;
+  }
+
+  #link(stored: unknown, output: unknown, draft: unknown, parent: Part | undefined): Part {
+    const hidesData = typeof stored === "bigint" && typeof output === "number";
+    const part: Part = { stored, output, draft, parent, children: noPart.children, hidesData, isAssigned: false };
+    // A circular output has some objects twice.
+    if (!isReference(draft) || this.#partsByObject.has(draft)) return part;
+    this.#partsByObject.set(draft, part);
+    if (!isContainer(output)) return part;
+
+    const counterpart = isReshaped(part) ? undefined : stored;
+    const children = new Map<string, Part>();
+    for (const key of Object.keys(output)) {
+      const child = this.#link(childOf(counterpart, key), childOf(output, key), childOf(draft, key), part);
+      children.set(key, child);
+      part.hidesData ||= child.hidesData;
+    }
+    part.children = children;
+    part.hidesData ||= hasStrippedKeys(part);
+    if (part.hidesData && isRecord(draft)) Reflect.set(draft, this.#mark, this.#marked.push(part) - 1);
+    return part;
+  }
+}

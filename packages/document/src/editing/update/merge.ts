@@ -1,0 +1,122 @@
+/**
+ * Rule 2: only changes are written. An object of the draft continues its stored object, and any other object continues
+ * the one in its place.
+ *
+ * @module
+ */
+import { isRecord, isReference, partsOf } from "@quorate/core/internal";
+import type { Path } from "../editor.ts";
+import { UnknownFormError } from "../errors.ts";
+import { isSame, type Members, member } from "../same.ts";
+import { changesConvertedList } from "./converted-lists.ts";
+import type { Draft } from "./draft.ts";
+import { type Normalize, writtenLeaf } from "./leaves.ts";
+import { isContainer, isReshaped, isUnchanged, noPart, type Part, partAt } from "./parts.ts";
+import type { SchemaStrings } from "./schema-strings.ts";
+
+export interface MergeInput {
+  readonly draft: Draft;
+  /** The callback's result. */
+  readonly next: unknown;
+  readonly normalize: Normalize | undefined;
+  /** Undefined without a schema. */
+  readonly strings: SchemaStrings | undefined;
+}
+
+/** The stored value with the callback's changes. */
+export class Merge {
+  readonly document: unknown;
+  /** For each changed object of the document, the stored object that it continues. */
+  readonly continued: Map<unknown, unknown> = new Map();
+  /** The path of the first object that is not known to continue a stored one. */
+  newObject: Path | undefined;
+  readonly #input: MergeInput;
+  #objectsOfResult: ReadonlyMap<unknown, unknown> | undefined;
+
+  /** @throws EditError */
+  constructor(input: MergeInput) {
+    this.#input = input;
+    this.document = this.#value(this.#sourceOf(input.draft.root, input.next, "key"), input.next, []);
+  }
+
+  /**
+   * The part that a value continues.
+   *
+   * @param here the part that was in the value's place
+   */
+  #sourceOf(here: Part, next: unknown, place: "key" | "index"): Part {
+    const { draft } = this.#input;
+    if (!isReference(next)) return place === "key" || Object.is(next, here.output) ? here : noPart;
+    // Equal instances may be one object, such as a constant of the schema.
+    if (!isContainer(next) && isSame(next, here.output)) return here;
+    const own = draft.partOf(next);
+    if (own !== undefined) return own;
+    const original = draft.originalOf(next);
+    if (original !== undefined) {
+      const replacesOriginal = !this.#isInResult(original) || (place === "key" && original === here);
+      // Otherwise the original was only the template of a new object.
+      return replacesOriginal ? original : noPart;
+    }
+    if (isContainer(here.draft) && this.#isInResult(here)) return noPart;
+    // An index does not identify an item, so a new item must not inherit what the draft hides.
+    return place === "index" && here.hidesData && !Array.isArray(next) ? noPart : here;
+  }
+
+  #isInResult({ draft }: Part): boolean {
+    this.#objectsOfResult ??= partsOf(this.#input.next);
+    return this.#objectsOfResult.has(draft);
+  }
+
+  #value(source: Part, next: unknown, path: Path): unknown {
+    return source.stored !== undefined && isUnchanged(source, next) ? source.stored : this.#write(source, next, path);
+  }
+
+  #write(source: Part, next: unknown, path: Path): unknown {
+    const { normalize, strings } = this.#input;
+    if (!isContainer(next)) {
+      strings?.assertWritable(source, next, path);
+      return writtenLeaf(source, next, path, normalize);
+    }
+    if (isContainer(source.output) && isReshaped(source))
+      throw new UnknownFormError("is converted by the schema", path);
+    return Array.isArray(next) ? this.#list(source, next, path) : this.#object(source, next as Members, path);
+  }
+
+  #object(source: Part, next: Members, path: Path): unknown {
+    const stored = isRecord(source.stored) ? source.stored : undefined;
+    const entries: [string, unknown][] = [];
+    if (stored === undefined && this.#input.draft.partOf(next) === undefined) this.newObject ??= path;
+    for (const key of new Set([...Object.keys(stored ?? {}), ...Object.keys(next)])) {
+      const value = this.#entry(source, key, member(next, key), path);
+      if (value !== undefined) entries.push([key, value]);
+    }
+    const written = Object.fromEntries(entries);
+    this.continued.set(written, stored);
+    return written;
+  }
+
+  /** The value to store for a key; undefined if the key is not stored. */
+  #entry(object: Part, key: string, next: unknown, path: Path): unknown {
+    const here = partAt(object, key);
+    // The callback cannot delete a key that the draft lacks.
+    if (next === undefined) return here.output === undefined ? member(object.stored, key) : undefined;
+    const source = this.#sourceOf(here, next, "key");
+    // The schema would supply the former value of this key again.
+    const isDisplaced = source !== here && source.stored === undefined && here.output !== undefined;
+    if (!isDisplaced && isUnchanged(source, next)) return source.stored;
+    const keyPath = [...path, key];
+    return this.#input.strings?.omits(next, keyPath) === true ? undefined : this.#write(source, next, keyPath);
+  }
+
+  #list(list: Part, next: readonly unknown[], path: Path): unknown {
+    const { draft } = this.#input;
+    if (changesConvertedList(list, next))
+      throw new UnknownFormError("has items that the schema converts or sorts", path);
+    return Array.from(next, (item, index) => {
+      const source = this.#sourceOf(partAt(list, index), item, "index");
+      if (isRecord(item) && (draft.partOf(item) ?? draft.originalOf(item)) !== source)
+        this.newObject ??= [...path, index];
+      return this.#value(source, item, [...path, index]) ?? null;
+    });
+  }
+}
