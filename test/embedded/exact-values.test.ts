@@ -52,7 +52,7 @@ describe.for(["json", "yaml"] as const)("an integer beyond 2^53 in %s", (codec) 
     ["z.any() and a random default", z.object({ n: z.any(), r: z.number().default(Math.random) }), undefined],
     ["z.bigint()", z.bigint(), 1_700_000_000_000_000_000n],
   ])("keeps its type beside an id, under %s", async ([, part, expected]) => {
-    const at = expected === undefined ? `{"n": ${1.7e18}}` : 1.7e18;
+    const at = expected === undefined ? '{"n": 1700000000000000000}' : 1.7e18;
     await client.create("/app", `{"id": ${2 ** 60}, "at": ${at}, "rest": {"a": ${2 ** 60}, "b": ${id}}}`);
     const rest = z.record(z.string(), z.unknown()).transform((fields) => new Map(Object.entries(fields)));
     const schema = z.object({ id: z.coerce.bigint(), at: part, rest });

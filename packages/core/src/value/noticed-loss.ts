@@ -2,13 +2,15 @@
 import { isDeepStrictEqual, types } from "node:util";
 import { chain, type MaybePromise } from "../async/promises.ts";
 import { isSameBytes } from "./bytes.ts";
-import type { DecodeResult } from "./format.ts";
 import { scalarsIn } from "./integer-probes.ts";
+import type { Invalid } from "./issues.ts";
 import { replaced, valueAt } from "./leaves.ts";
 import { isCollection, type Loss } from "./losses.ts";
 
+type Reading = { readonly kind: "value"; readonly value: unknown } | { readonly kind: "missing" } | Invalid;
+
 /** Returns what a reader gets for a changed copy of the written value. */
-type Read = (change: (written: unknown) => unknown) => MaybePromise<DecodeResult<unknown>>;
+type Read = (change: (written: unknown) => unknown) => MaybePromise<Reading>;
 
 /**
  * The first loss that a reader would notice. For an invalid value, only a loss that explains an issue. Synchronous if
@@ -16,11 +18,7 @@ type Read = (change: (written: unknown) => unknown) => MaybePromise<DecodeResult
  *
  * @param result what a reader gets for the written value
  */
-export function noticedLoss(
-  losses: readonly Loss[],
-  result: DecodeResult<unknown>,
-  read: Read,
-): MaybePromise<Loss | undefined> {
+export function noticedLoss(losses: readonly Loss[], result: Reading, read: Read): MaybePromise<Loss | undefined> {
   const parts = losses.filter((loss) => !isBigintLoss(loss));
   if (result.kind === "missing") return parts[0];
   if (result.kind === "invalid") {
@@ -75,7 +73,7 @@ function firstReadAsNumber(bigints: readonly Loss[], output: unknown, read: Read
   );
 }
 
-function partOf(result: DecodeResult<unknown>, path: readonly PropertyKey[]): unknown {
+function partOf(result: Reading, path: readonly PropertyKey[]): unknown {
   return result.kind === "value" ? valueAt(result.value, path) : undefined;
 }
 
