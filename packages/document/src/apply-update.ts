@@ -7,7 +7,7 @@ import type { TypedValue } from "@quorate/core/recipe";
  * function without braces, such as `(draft) => draft.size = 8`, returns a value by accident. That value must not
  * replace a stored object or array.
  *
- * @param keepsKind whether to reject `null`, an array for an object and the reverse, even if the draft is unchanged
+ * @param keepsKind whether to reject `null` even if no assignment can have returned it
  * @throws the recipe's error for such a result; the errors of `change`
  */
 export async function applyUpdate<Value>(
@@ -26,7 +26,8 @@ export async function applyUpdate<Value>(
     isChanged && Array.isArray(draft) && Array.isArray(result) && isByproduct(result, parts.get(draft) ?? [], draft);
   if (!isPart && !isLeftover) {
     if (kindOf(result) === kindOf(draft)) return result;
-    if (!isChanged && !keepsKind && (result === null || kindOf(result) !== "scalar")) return result;
+    // `(draft) => draft.owner = null` changes nothing if the owner is null already.
+    if (result === null && !keepsKind && !isChanged && !hasNull(parts)) return result;
   }
   // A schema can give the draft another kind than the stored value has.
   const stored = await new Format(typed.format.codec, undefined).read(node?.data ?? null);
@@ -36,6 +37,10 @@ export async function applyUpdate<Value>(
   const summary = `the callback returned ${returned}, which would replace the whole ${kind}`;
   const message = "to change the draft, use braces: (draft) => { draft.size = 8; }; to replace the value, call set()";
   throw typed.invalidError(summary, { kind: "invalid", reason: "unencodable", issues: [{ path: [], message }] }, op);
+}
+
+function hasNull(parts: Parts): boolean {
+  return [...parts.values()].some((content) => content.includes(null));
 }
 
 /** Compares by identity, so the assignment of an equal object is a change too. */

@@ -26,6 +26,7 @@ const abbreviations = [
   "TreeOrigin",
   "Parsed",
   "QueueConstructor",
+  "SharedValueConstructor",
 ];
 
 const isInModeLock = ({ parent }: ts.Node): boolean =>

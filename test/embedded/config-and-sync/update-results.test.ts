@@ -72,12 +72,16 @@ describe.each([
     expect(await updated(settings, change)).toEqual(change(structuredClone(settings)));
   });
 
+  test(`${recipe === "SharedValue" ? "stores" : "rejects"} null for an unchanged value without null`, async () => {
+    expect(await updated(settings, () => null)).toEqual(recipe === "SharedValue" ? null : "rejected");
+  });
+
   test.each<Case>([
-    ["an array after no change", (draft) => [...draft.tenants]],
-    ["null after no change", () => null],
-  ])(`${recipe === "SharedValue" ? "stores" : "rejects"} %s`, async (_, change) => {
-    const expected = recipe === "SharedValue" ? change(structuredClone(settings)) : "rejected";
-    expect(await updated(settings, change)).toEqual(expected);
+    ["the assignment of null to a key that is null", (draft) => (draft.size = null)],
+    ["splice() that removes nothing", (draft) => draft.tenants.splice(2)],
+    ["a map() that assigns equal values", (draft) => draft.tenants.map((tenant, at) => (tenant.id = at + 1))],
+  ])("rejects the result of %s, although the draft is unchanged", async (_, change) => {
+    expect(await updated({ ...settings, size: null }, change)).toBe("rejected");
   });
 
   test("replaces a stored scalar with any kind of value", async () => {
