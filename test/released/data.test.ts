@@ -37,6 +37,8 @@ const formats = {
   // Each process of a schedule shows its spec in a znode.
   // `tree.export`, which `quorate export` wrote, has `protected`, `counter` and `version`: see test/command/tree.test.ts.
   7: join(import.meta.dirname, "data/format-7"),
+  // A snapshot file has `servers`.
+  8: join(import.meta.dirname, "data/format-8"),
 };
 let server: EmbeddedServer;
 let client: Client;
@@ -189,7 +191,7 @@ describe.for(Object.entries(formats))("format %s", ([format, data]) => {
   });
 });
 
-describe.for([2, 3, 4, 5, 6, 7] as const)("format %s", (format) => {
+describe.for([2, 3, 4, 5, 6, 7, 8] as const)("format %s", (format) => {
   beforeEach(() => open(formats[format]));
 
   test("a schedule reads the stored history and catches up from the last stored run", async () => {
@@ -217,7 +219,7 @@ describe.for([2, 3, 4, 5, 6, 7] as const)("format %s", (format) => {
   });
 });
 
-describe.for([3, 4, 5, 6, 7] as const)("format %s", (format) => {
+describe.for([3, 4, 5, 6, 7, 8] as const)("format %s", (format) => {
   beforeEach(() => open(formats[format]));
 
   test("Queue reads stored keys and reasons, and frees the keys with the acks", async () => {

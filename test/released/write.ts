@@ -26,7 +26,7 @@ import {
 import { EmbeddedServer } from "@quorate/testing";
 import * as z from "zod";
 
-const directory = argv[2] ?? "test/released/data/format-7";
+const directory = argv[2] ?? "test/released/data/format-8";
 await mkdir(directory, { recursive: true });
 
 // The clocks are set years back, so that the stored times are in the past on every machine.

@@ -56,7 +56,8 @@ test.for(Object.entries(views))(
 test("a snapshot is written again after one that exceeded the size limit", async () => {
   const file = join(await temporaryDirectory(), "snapshot");
   const failures: string[] = [];
-  const store = new SnapshotStore(file, "test/1", { kind: "test", paths: [], codec: "json" }, (message) =>
+  const client = { servers: ["zk:2181"], state: "connected" } as const;
+  const store = new SnapshotStore(file, "test/1", { kind: "test", paths: [], codec: "json" }, client, (message) =>
     failures.push(message),
   );
   for (const bytes of [37 * 2 ** 20, 1]) {

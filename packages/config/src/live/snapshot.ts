@@ -1,3 +1,4 @@
+import type { Client } from "@quorate/core";
 import { type SnapshotBinding, SnapshotStore } from "@quorate/core/internal";
 import { ConfigSnapshotError } from "../errors.ts";
 
@@ -10,8 +11,13 @@ export interface Binding extends SnapshotBinding {
 
 /** The snapshot file of one configuration. */
 export class SnapshotFile extends SnapshotStore {
-  constructor(file: string, binding: Binding, failed: (error: ConfigSnapshotError) => void) {
-    super(file, "quorate-config-snapshot/1", binding, (message, cause) =>
+  constructor(
+    file: string,
+    binding: Binding,
+    client: Pick<Client, "servers" | "state">,
+    failed: (error: ConfigSnapshotError) => void,
+  ) {
+    super(file, "quorate-config-snapshot/1", binding, client, (message, cause) =>
       failed(new ConfigSnapshotError(message, { file, path: binding.paths[0], cause })),
     );
   }

@@ -1,3 +1,4 @@
+import { AsyncLocalStorage } from "node:async_hooks";
 import { connect, type Transport, wireDriver } from "@quorate/core";
 import { ErrorCode } from "@quorate/core/internal";
 import { describe, expect, test, vi } from "vitest";
@@ -195,3 +196,16 @@ describe("a value whose getter throws", () => {
     }),
   );
 });
+
+test.each(readers)("a listener of a %s runs in the asynchronous context of its on()", (_name, open) =>
+  withConfig(async ({ client, world }) => {
+    const tenant = new AsyncLocalStorage<string>();
+    await using config = (await tenant.run("opener", () => open(client))) as ConfigWatcher;
+    const seen: (string | undefined)[] = [];
+    config.on("change", () => seen.push(tenant.getStore()));
+    tenant.run("subscriber", () => config.on("change", () => seen.push(tenant.getStore())));
+    await client.set("/app", '{"size":2}');
+    await world.run(1_000);
+    expect(seen).toEqual([undefined, "subscriber"]);
+  }),
+);

@@ -4,7 +4,7 @@ import { beforeEach, describe, expect, test } from "vitest";
 import * as z from "zod";
 import { ConfigTree, ConfigWatcher } from "../../src/index.ts";
 import { temporaryDirectory } from "../support/temporary-directory.ts";
-import { type Fixture, readers, revokeRead, sessionTimeoutMs, withConfig } from "./fixture.ts";
+import { type Fixture, readers, revokeRead, sessionTimeoutMs, slowSchema, withConfig } from "./fixture.ts";
 
 let snapshotFile: string;
 
@@ -42,6 +42,19 @@ describe.each(readers)("%s", (_name, open) => {
       expectAge(config.ageMs, 10_000);
     }),
   );
+
+  test("is stale while a validation is overdue, and ageMs counts from the change", () =>
+    withConfig(async ({ client, world }) => {
+      await using config = await open(client, { schema: slowSchema((size) => (size === 2 ? 60_000 : 0)) });
+      await client.set("/app", '{"size":2}');
+      await world.run(10_000);
+      expect(config.stale).toBe(false);
+      await world.run(30_000);
+      expect([config.stale, config.value]).toEqual([true, { size: 1 }]);
+      expectAge(config.ageMs, 40_000);
+      await world.run(30_000);
+      expect([config.stale, config.value]).toEqual([false, { size: 2 }]);
+    }));
 
   test("close() renews the snapshot's date if the value is current", () =>
     withConfig(async ({ client, world }) => {

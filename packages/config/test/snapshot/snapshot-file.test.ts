@@ -24,7 +24,7 @@ beforeEach(async () => {
 });
 
 function open(as: Binding = binding): SnapshotFile {
-  return new SnapshotFile(file, as, (error) => errors.push(error));
+  return new SnapshotFile(file, as, { servers: ["zk:2181"], state: "connected" }, (error) => errors.push(error));
 }
 
 async function saved(nodes: readonly SnapshotNode[] = [node("hunter2")]): Promise<void> {

@@ -50,3 +50,24 @@ test("ConfigWatcher reads a YAML document with only comments as null", async () 
   await using config = await ConfigWatcher.open(client, "/app", { codec: "yaml" });
   expect(config.value).toBeNull();
 });
+
+test.each([
+  ["a child overrides one nested key", "/app/db/pool", "8", { host: "a", pool: 8 }],
+  ["it has no children", "/app/db", "", { host: "a", pool: 4 }],
+  ["it has only empty directories", "/app/db/host/empty", "", { host: "a", pool: 4 }],
+])("a directory without data keeps the keys of its parent's document if %s", async (_, path, data, db) => {
+  const client = await (await zookeeperForTest()).open();
+  await client.create("/app", '{"db":{"host":"a","pool":4}}');
+  await client.create(path, data, { parents: true });
+  await using tree = await ConfigTree.open(client, "/app");
+  expect(tree.value).toEqual({ db });
+});
+
+test("an empty text znode overrides a string, but not an object of a lower layer or the default", async () => {
+  const client = await (await zookeeperForTest()).open();
+  for (const path of ["/shared/db/host", "/shared/prefix"]) await client.create(path, "a", { parents: true });
+  for (const name of ["db", "pool", "prefix"]) await client.create(`/override/${name}`, "", { parents: true });
+  const options = { codec: "text", default: { pool: { size: "1" } } } as const;
+  await using tree = await ConfigTree.open(client, ["/shared", "/override"], options);
+  expect(tree.value).toEqual({ db: { host: "a" }, pool: { size: "1" }, prefix: "" });
+});

@@ -219,3 +219,13 @@ test("ConfigTree without springCloud keeps dots and brackets in keys", async () 
   await using tree = await ConfigTree.open(client, "/config/orders");
   expect(tree.value).toEqual({ "db.host": "a", "hosts[0]": 1 });
 });
+
+test.for([
+  ["the property if the default is a string", "true", "false"],
+  ["the property if the default is a boolean", true, "false"],
+  ["the sub-keys if the default is an object", { max: "1" }, { max: "3" }],
+] as const)("springCloud reads a property with sub-keys as %s", async ([, retry, expected]) => {
+  await put({ "application/retry": "false", "orders/retry.max": "3" });
+  await using tree = await ConfigTree.open(client, "/config", { springCloud, default: { retry } });
+  expect(tree.value).toEqual({ retry: expected });
+});

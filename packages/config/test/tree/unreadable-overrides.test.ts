@@ -64,3 +64,36 @@ test("ConfigTree.open() uses the snapshot until an unreadable override becomes r
   await writer.set("/app/db/maxSize", "3");
   await eventually(() => expect([tree.value, tree.stale]).toEqual([{ db: { maxSize: 3 } }, false]));
 });
+
+const renamed = (port: z.ZodType) => z.object({ port }).transform((stored) => ({ listenOn: stored.port }));
+
+test.for([
+  ["the lower layer", { default: { port: 1 }, schema: renamed(z.number()) }],
+  ["the lower layer, under any type", { default: { port: 1 }, schema: renamed(z.unknown()) }],
+  ["the schema's default", { schema: renamed(z.number().default(1)) }],
+  ["a value that equals the schema's default", { default: { port: 1 }, schema: renamed(z.number().default(1)) }],
+] as const)("ConfigTree.open() rejects if the schema renames an unreadable override of %s", async ([, options]) => {
+  for (const name of ["other", "port", "token"]) await writer.create(`/app/${name}`, "2", { acl: creatorAcl });
+  await expect(ConfigTree.open(reader, roots, options)).rejects.toMatchObject({ code: "NO_AUTH", path: "/app/port" });
+});
+
+test.for([
+  ["strips it and renames another", z.object({ db: z.unknown() }).transform(({ db }) => ({ database: db }))],
+  ["generates another", z.object({ id: z.string().default(() => crypto.randomUUID()) })],
+  ["makes it optional", z.object({ token: z.number().optional() })],
+  ["rejects unknown keys", z.strictObject({ db: z.unknown() })],
+  ["keeps unknown keys", z.looseObject({})],
+] as const)("ConfigTree leaves out an unreadable key that no other layer has if the schema %s", async ([, schema]) => {
+  await writer.create("/app/token", "2", { acl: creatorAcl });
+  await using tree = await ConfigTree.open(reader, roots, { schema });
+  expect([tree.stale, tree.unreadable]).toEqual([false, ["/app/token"]]);
+});
+
+test("ConfigTree is stale while an unreadable znode overrides a key that the schema renames", async () => {
+  await using tree = await ConfigTree.open(reader, roots, { default: { port: 1 }, schema: renamed(z.number()) });
+  await writer.create("/app/port", "2", { acl: creatorAcl });
+  await eventually(() => tree.stale && tree.unreadable.length === 1);
+  await writer.delete("/app/port");
+  await eventually(() => !tree.stale);
+  expect(tree.value).toEqual({ listenOn: 1 });
+});

@@ -15,7 +15,8 @@ export interface OpenViewOptions extends CallOptions {
 
 /**
  * Opens a cache with the given fallbacks. If the snapshot file is usable, it resolves after `snapshotAfterMs` at the
- * latest, and the cache continues to load in the background.
+ * latest, and the cache continues to load in the background. A file of other servers is usable only while no server
+ * responds.
  */
 export async function openView(
   { open, last, snapshot, logger, signal, timeoutMs }: OpenViewOptions,
@@ -30,9 +31,12 @@ export async function openView(
   opening.catch(() => {});
   let shared: SharedSource | undefined;
   try {
-    shared = await withDeadline({ signal, timeoutMs: waitMs }, context, () => opening);
+    shared = await withDeadline({ signal, timeoutMs: waitMs }, context, () => opening).catch((error: unknown) => {
+      if (!(error instanceof TimeoutError) || snapshot?.isExcluded !== true || waitMs === timeoutMs) throw error;
+      return withDeadline({ signal, timeoutMs: timeoutMs && timeoutMs - (waitMs ?? 0) }, context, () => opening);
+    });
   } catch (error) {
-    if (saved === undefined || !(error instanceof TimeoutError)) {
+    if (saved === undefined || snapshot?.isExcluded === true || !(error instanceof TimeoutError)) {
       stop.abort();
       await opening.then(
         (late) => late.release(),
@@ -43,7 +47,8 @@ export async function openView(
     logger.warn(`${context.path} is using its snapshot file`, { ageMs: saved.ageMs });
   }
   // A process that starts just after the instances have vanished keeps those of the file.
-  const needsSaved = shared === undefined || (last !== undefined && !last.hasEnabled(shared.cache.entries()));
+  const mayKeep = last !== undefined && snapshot?.isForeign !== true;
+  const needsSaved = shared === undefined || (mayKeep && !last.hasEnabled(shared.cache.entries()));
   const nodes: readonly CachedNode[] = needsSaved ? (saved?.nodes ?? []) : [];
   const view = new FallbackView({ path: context.path, last, snapshot, logger }, nodes);
   const following = view.follow(shared ?? opening, stop.signal);

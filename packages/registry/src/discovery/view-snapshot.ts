@@ -37,12 +37,22 @@ export class ViewSnapshot {
     this.afterMs = snapshotAfterMs;
     this.#skipsEmpty = skipsEmpty;
     const binding = { kind, paths: [path], codec: "json", chroot: chrootOf(client) };
-    this.#file = new SnapshotStore(file, "quorate-registry-snapshot/1", binding, (message, cause) => {
+    this.#file = new SnapshotStore(file, "quorate-registry-snapshot/1", binding, client, (message, cause) => {
       // A full disk fails every write.
       const isRepeated = this.error?.message === message;
       this.error = new RegistrySnapshotError(message, { file, path, cause });
       if (!isRepeated) client.logger.warn(message, { error: this.error });
     });
+  }
+
+  /** Whether the file that was read is from other servers. */
+  get isForeign(): boolean {
+    return this.#file.isForeign;
+  }
+
+  /** Whether the file that was read is from other servers, while a server responds. */
+  get isExcluded(): boolean {
+    return this.#file.isExcluded;
   }
 
   /** Returns undefined if there is no usable file. */

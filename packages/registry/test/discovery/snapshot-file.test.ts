@@ -2,6 +2,7 @@ import { existsSync } from "node:fs";
 import { mkdir, mkdtemp, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { connect } from "@quorate/core";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { testLogger } from "../../../../test/support/logger.ts";
@@ -109,4 +110,21 @@ test("a view warns once if every write of its snapshot file fails", async () => 
   expect(logger.warn.mock.calls.filter(([message]) => String(message).includes("cannot be written"))).toMatchObject([
     [expect.any(String), { error }],
   ]);
+});
+
+test.for([
+  ["that responds", false],
+  ["that responds after an outage", true],
+] as const)("discover() drops the instances in a file of other servers for a server %s", async ([, hasOutage]) => {
+  const { options, add, save } = await setUp();
+  await add("staging");
+  await save();
+  const { server } = await zookeeperForTest({ listen: true, checkLeaks: false });
+  if (hasOutage) server.freeze();
+  await using client = await connect(server.connectString, { waitForSession: !hasOutage, logger: false });
+  const fallbacks = { ...options, snapshotAfterMs: 0, keepLastMs: 600_000 };
+  await using orders = await new ServiceRegistry(client).discover("orders", fallbacks);
+  server.thaw();
+  expect(orders.instances).toHaveLength(hasOutage ? 1 : 0);
+  await eventually(() => expect([orders.source, orders.instances]).toEqual(["server", []]));
 });
