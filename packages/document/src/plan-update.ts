@@ -24,7 +24,6 @@ import {
   treeOf,
 } from "@quorate/core/internal";
 import { type TypedValue } from "@quorate/core/recipe";
-import type { Stat } from "@quorate/protocol";
 import { applyUpdate } from "./apply-update.ts";
 import { hasEqualState, recordOrigins } from "./class-instances.ts";
 import { edited, yieldIfLarge } from "./editing/edited.ts";
@@ -39,7 +38,7 @@ import { assertKeepsEntries } from "./write-checks.ts";
 /** A value that was written, or that was stored already. */
 export interface Changed<Value> {
   readonly value: Value;
-  readonly stat: Pick<Stat, "version" | "mzxid" | "mtime">;
+  readonly stat: Pick<Znode["stat"], "version" | "mzxid" | "mtime">;
 }
 
 export type Plan<Value> =
