@@ -217,6 +217,20 @@ test.for([new Map([[1, 2]]), Object.assign(new Error("failed"), { code: "E402" }
   },
 );
 
+describe.for([undefined, z.looseObject({ max: z.number() })])("a change of one key (case %#)", (given) => {
+  const schema = given as z.ZodType<Fields, Fields>;
+
+  test.for(["edit", "update"] as const)("%s() rejects a bigint that a reader would get as a number", async (method) => {
+    await client.create("/app", `{"max": ${id}}`);
+    await using config = await ConfigWatcher.open(client, "/app", { schema });
+    for (const writer of [config, new SharedValue(client, "/app", { schema })]) {
+      await expect(writer[method]((draft) => void (draft["id"] = 1234567890123456800n))).rejects.toThrow("id: ");
+      await writer[method]((draft) => void (draft["n"] = 1));
+    }
+    expect((await stored()).match(/\d+/g)).toEqual([`${id}`, "1"]);
+  });
+});
+
 test("edit() stores a bigint that the schema reads back", async () => {
   await client.create("/app", '{"id":1}');
   const shared = new SharedValue(client, "/app", { schema: z.object({ id: z.coerce.bigint() }) });

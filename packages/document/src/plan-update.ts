@@ -53,6 +53,12 @@ export interface UpdateRules {
   readonly prefersEncoding?: boolean;
 }
 
+interface UpdateOptions<Value> extends UpdateRules {
+  readonly op?: string;
+  /** The znode as readers have it, if `typed` lacks their schema. */
+  readonly readers?: Pick<TypedValue<Value>, "format">;
+}
+
 /**
  * Computes the result of an `update()`, which applies only the callback's changes to the stored value. With a syntax,
  * it also preserves the rest of the text.
@@ -65,7 +71,7 @@ export async function planUpdate<Value>(
   syntax: Syntax | undefined,
   node: Znode | undefined,
   change: (draft: never) => unknown,
-  { op = "update", keepsKind = true, prefersEncoding = false }: UpdateRules & { readonly op?: string } = {},
+  { op = "update", keepsKind = true, prefersEncoding = false, readers = typed }: UpdateOptions<Value> = {},
 ): Promise<Plan<Value> & { readonly before: Value }> {
   const { format } = typed;
   const { value, isStored } = await typed.valueIn(node, op);
@@ -89,9 +95,10 @@ export async function planUpdate<Value>(
     if (stored.kind === "value") for (const each of [value, twin]) recordOrigins(each, stored.value);
     source = withInstancesOf(value, twin) as Value;
   }
+  let next: unknown;
   const changed = async (draft: Value, linked?: Draft): Promise<unknown> => {
     const run = (): unknown => (linked === undefined ? change(draft as never) : linked.run(change));
-    const next = await applyUpdate(typed, node, draft, run, { keepsKind, op });
+    next = await applyUpdate(typed, node, draft, run, { keepsKind, op });
     // Check the limits first, because comparing and editing are recursive.
     const exceeded = exceededLimit(next);
     if (exceeded !== undefined) throw typed.invalidError("the value is invalid", exceeded, op);
@@ -101,6 +108,8 @@ export async function planUpdate<Value>(
   const plan = await (editsText || format.hasSchema
     ? planMerge(base, stored, syntax, editsText)
     : planReplacement(base, syntax !== undefined));
+  const lost = plan.kind === "write" ? await readers.format.findLostBigint(next, plan.written.data, data) : undefined;
+  if (lost !== undefined) throw typed.invalidError("the value is invalid", lost, op);
   return { ...plan, before: value };
 }
 
