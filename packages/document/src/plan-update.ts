@@ -220,7 +220,7 @@ async function planMerge<Value>(
   if (after.kind === "invalid") throw invalidChange(typed, after, isUntouched(linked.root, stored), op);
   if (kept !== undefined && isSame(stored, after.value)) return kept;
   // A document with an integer that a number would round is always edited as text: see `isAsEncoded()`.
-  if (editsText && format.hasSchema && format.codec.forSchema !== undefined) {
+  if (editsText && format.hasSchema && format.codec.decodesBigints !== undefined) {
     // The merge has kept the stored bigints, so such a number was copied from the schema's output.
     const rounded = await findRoundedInteger(after.value, () => Promise.resolve(stored));
     if (rounded !== undefined) throw failure(new UnknownFormError(roundedInteger, rounded.path ?? []));

@@ -2,22 +2,19 @@ import { isLongNumber } from "./decoded-size.ts";
 import type { ValueIssue } from "./issues.ts";
 import { type Leaf, leavesOf, replaced, valueAt } from "./leaves.ts";
 
-/** Which integers beyond 2^53 a parser delivers as bigints: those whose digits a number would change, or all. */
-export type Bigints = "rounded" | "all";
-
 const integerLiteral = /^(?:\d+|0x[\da-f]+|0o[0-7]+|0b[01]+)$/i;
 /** Converting millions of digits would block the event loop. */
 const maxDigits = 10_000;
 
 /** The bigint to deliver for a literal, or else the parsed number. A fraction or an exponent marks an approximation. */
-export function exactNumber(literal: string, parsed: number, bigints: Bigints = "rounded"): number | bigint {
+export function exactNumber(literal: string, parsed: number): number | bigint {
   if (Math.abs(parsed) <= Number.MAX_SAFE_INTEGER || literal.length > maxDigits) return parsed;
   const digits = literal.replace(/^[+-]/, "").replaceAll("_", "");
   if (!integerLiteral.test(digits)) return parsed;
   const integer = parsed < 0 ? -BigInt(digits) : BigInt(digits);
   // YAML 1.1 reads digits after a zero as octal.
   if (Number(integer) !== parsed) return parsed;
-  return bigints === "all" || isRounded(integer) ? integer : parsed;
+  return isRounded(integer) ? integer : parsed;
 }
 
 /** Whether a number would print other digits. */

@@ -1,7 +1,7 @@
 /** The type of an item's value depends on the options, which the constructor of a class cannot express. */
 
 import type { Client } from "@quorate/core";
-import type { JsonForm } from "./json-form.ts";
+import type { JsonForm } from "@quorate/core/internal";
 import type { QueueOptions } from "./options.ts";
 import { Queue as QueueClass } from "./queue.ts";
 

@@ -33,7 +33,7 @@ type ParsedArray<Value extends readonly unknown[]> = Value[number][] extends Val
 
 type ParsedElement<Value> = Value extends undefined ? null : Parsed<Value>;
 
-/** `put()` accepts only an empty Map or Set. */
+/** A write accepts only an empty Map or Set. */
 type ParsedObject<Value> = Value extends ReadonlyMap<unknown, unknown> | ReadonlySet<unknown>
   ? Record<string, never>
   : Value extends ArrayBufferView
