@@ -17,7 +17,14 @@ export async function checkStoredForm(
   given: unknown,
   output: unknown,
 ): Promise<Invalid | undefined> {
-  for (const path of convertedPaths(given, output)) {
+  let paths: Path[];
+  try {
+    paths = convertedPaths(given, output);
+  } catch {
+    // A getter of the output throws. The reader reports that once the default applies.
+    return undefined;
+  }
+  for (const path of paths) {
     const supplied = await format.validate(copyOf(without(given, path)));
     if (
       supplied.kind !== "value" ||
