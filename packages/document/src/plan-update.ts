@@ -74,14 +74,15 @@ export async function planUpdate<Value>(
   { op = "update", keepsKind = true, prefersEncoding = false, readers = typed }: UpdateOptions<Value> = {},
 ): Promise<Plan<Value> & { readonly before: Value }> {
   const { format } = typed;
-  const { value, isStored } = await typed.valueIn(node, op);
+  const decoded = syntax !== undefined && format.hasSchema ? await format.decode(node?.data ?? null) : undefined;
+  const { value, isStored } = await currentValue(typed, node, decoded, op);
   const kept = isStored && node !== undefined ? ({ kind: "keep", value, stat: node.stat } as const) : undefined;
   const data = (kept === undefined ? typed.fallbackData : node?.data) ?? new Uint8Array();
   let stored: DecodeResult<unknown> = { kind: "value", value };
   await yieldIfLarge(syntax && data);
   if (format.hasSchema) {
     // The schema may have mutated its input.
-    stored = await format.decode(data);
+    stored = decoded?.kind === "value" ? decoded : await format.decode(data);
     await yieldIfLarge(syntax && data);
   }
   const editsText = syntax !== undefined && !(prefersEncoding && (await isAsEncoded(typed, data, stored)));
@@ -111,6 +112,20 @@ export async function planUpdate<Value>(
   const lost = plan.kind === "write" ? await readers.format.findLostBigint(next, plan.written.data, data) : undefined;
   if (lost !== undefined) throw typed.invalidError("the value is invalid", lost, op);
   return { ...plan, before: value };
+}
+
+/** Like `TypedValue.valueIn()`. If the document is decoded already, the schema gets a copy, which costs less than a parse. */
+async function currentValue<Value>(
+  typed: TypedValue<Value>,
+  node: Znode | undefined,
+  decoded: DecodeResult<unknown> | undefined,
+  op: string,
+): Promise<{ readonly value: Value; readonly isStored: boolean }> {
+  if (decoded?.kind === "value") {
+    const read = await typed.format.readDecoded(node?.data ?? null, { kind: "value", value: copyOf(decoded.value) });
+    if (read.kind === "value") return { value: read.value, isStored: true };
+  }
+  return typed.valueIn(node, op);
 }
 
 /** The value that a plan starts from. */
