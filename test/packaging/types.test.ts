@@ -137,6 +137,17 @@ describe.for(compilers)("TypeScript %s", (version) => {
     await compile(version, schemas + program);
   });
 
+  test("gives a discovered payload the JSON form of its type, unless it has a schema", async () => {
+    const program = `
+      import { type Client, ServiceRegistry } from "@quorate/registry";
+
+      declare const client: Client;
+      const service = await new ServiceRegistry(client).discover<{ since: Date }>("orders");
+      export const since: string | undefined = service.instances[0]?.payload?.since;
+    `;
+    await compile(version, program);
+  });
+
   test("gives a queue's items the JSON form of its type, unless it has a schema", async () => {
     const program = `
       import { type Client, type JsonForm, Queue } from "@quorate/sync";
