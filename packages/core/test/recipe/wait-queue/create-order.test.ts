@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { CreateOrder } from "../../../src/recipe/wait-queue/create-order.ts";
+import { CreateOrder } from "../../../src/recipe/wait-queue/admission/create-order.ts";
 
 const queues = {
   W: { directory: "/l", marker: "write-" },

@@ -1,5 +1,5 @@
-import { LinkedQueue } from "../../async/linked-queue.ts";
-import type { WaitQueue } from "./wait-queue.ts";
+import { LinkedQueue } from "../../../async/linked-queue.ts";
+import type { WaitQueue } from "../wait-queue.ts";
 
 interface Create {
   /** False if a later create follows immediately, which would overtake this one if its transaction had to be resent. */

@@ -6,12 +6,12 @@
  * @module
  */
 import type { MultiOperation } from "@quorate/protocol";
-import { isTransientError } from "../../errors/classify.ts";
-import { TooLargeError } from "../../errors/client-errors.ts";
-import { NoAuthError, NoNodeError, NotEmptyError, ServerError } from "../../errors/server-errors.ts";
-import { batched, coreOf, type Session } from "../../session/session.ts";
-import { sessionLocal } from "../../session/session-local.ts";
-import { parentPath } from "../../znode/path.ts";
+import { isTransientError } from "../../../errors/classify.ts";
+import { TooLargeError } from "../../../errors/client-errors.ts";
+import { NoAuthError, NoNodeError, NotEmptyError, ServerError } from "../../../errors/server-errors.ts";
+import { batched, coreOf, type Session } from "../../../session/session.ts";
+import { sessionLocal } from "../../../session/session-local.ts";
+import { parentPath } from "../../../znode/path.ts";
 
 /**
  * - `same`: the leader has exactly these znodes.

@@ -4,14 +4,16 @@
  *
  * @module
  */
-import { warnOnce } from "../../diagnostics/warning-limiter.ts";
-import { InvalidArgumentError } from "../../errors/client-errors.ts";
-import { NoAuthError } from "../../errors/server-errors.ts";
-import { coreOf, type Session } from "../../session/session.ts";
-import { sessionLocal } from "../../session/session-local.ts";
-import { joinPath } from "../../znode/path.ts";
-import { waitForDeletion } from "../deletion-watch.ts";
-import { sortContenders } from "./contender-names.ts";
+import { warnOnce } from "../../../diagnostics/warning-limiter.ts";
+import { InvalidArgumentError } from "../../../errors/client-errors.ts";
+import { NoAuthError } from "../../../errors/server-errors.ts";
+import { coreOf, type Session } from "../../../session/session.ts";
+import { sessionLocal } from "../../../session/session-local.ts";
+import { joinPath } from "../../../znode/path.ts";
+import { waitForDeletion } from "../../deletion-watch.ts";
+import { sortContenders } from "../contender-names.ts";
+import { listQueue } from "../shared-listing.ts";
+import type { Listing, Position, WaitQueue } from "../wait-queue.ts";
 import {
   contendersOfAnyKind,
   hasUuid,
@@ -20,8 +22,6 @@ import {
   type SubdirectoryKind,
   subdirectoryKinds,
 } from "./kinds.ts";
-import { listQueue } from "./shared-listing.ts";
-import type { Listing, Position, WaitQueue } from "./wait-queue.ts";
 
 /** A live znode of another kind of recipe. */
 interface Rival {

@@ -1,5 +1,5 @@
 /** How to recognize the kinds of recipes that can meet at one path, as when a deploy replaces one with another. @module */
-import { type Contender, sortContenders } from "./contender-names.ts";
+import { type Contender, sortContenders } from "../contender-names.ts";
 
 /** The kinds whose contenders are children of the recipe's path. */
 export const kindsByMarker: ReadonlyMap<string, string> = new Map([

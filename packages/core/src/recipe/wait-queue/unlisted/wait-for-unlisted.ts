@@ -1,10 +1,10 @@
-import { pause } from "../../async/abort.ts";
-import type { TimeoutExtension } from "../../async/timeout-extension.ts";
-import { deleteOwnNode } from "../cleanup.ts";
-import { countContenders } from "./own-contenders.ts";
-import type { PositionTracker } from "./position-tracker.ts";
+import { pause } from "../../../async/abort.ts";
+import type { TimeoutExtension } from "../../../async/timeout-extension.ts";
+import { deleteOwnNode } from "../../cleanup.ts";
+import { countContenders } from "../own-contenders.ts";
+import type { PositionTracker } from "../position-tracker.ts";
+import type { Position, QueuedNode } from "../wait-queue.ts";
 import { unlistedPollMs } from "./unlisted.ts";
-import type { Position, QueuedNode } from "./wait-queue.ts";
 
 /**
  * An unlisted znode may not be a contender, and may stay forever. A contender that waits for it therefore joins the queue

@@ -7,8 +7,8 @@
  *
  * @module
  */
-import type { Connected } from "../../driver/driver.ts";
-import { coreOf, type Session } from "../../session/session.ts";
+import type { Connected } from "../../../driver/driver.ts";
+import { coreOf, type Session } from "../../../session/session.ts";
 
 /** A connection remembers between one and two times this many directories. A forgotten one is checked again. */
 const generationSize = 10_000;

@@ -5,19 +5,19 @@
  * @module
  */
 import type { Stat } from "@quorate/protocol";
-import { onceAborted } from "../../async/abort.ts";
-import { warnOnce } from "../../diagnostics/warning-limiter.ts";
-import { catchNoAuth, ignoreNoNode, NoAuthError } from "../../errors/server-errors.ts";
-import { coreOf, type Session } from "../../session/session.ts";
-import { sessionLocal } from "../../session/session-local.ts";
-import { joinPath, nodeName } from "../../znode/path.ts";
-import { retryInSession } from "../retry.ts";
-import { znodeExists } from "../session-reads.ts";
+import { onceAborted } from "../../../async/abort.ts";
+import { warnOnce } from "../../../diagnostics/warning-limiter.ts";
+import { catchNoAuth, ignoreNoNode, NoAuthError } from "../../../errors/server-errors.ts";
+import { coreOf, type Session } from "../../../session/session.ts";
+import { sessionLocal } from "../../../session/session-local.ts";
+import { joinPath, nodeName } from "../../../znode/path.ts";
+import { retryInSession } from "../../retry.ts";
+import { znodeExists } from "../../session-reads.ts";
+import { sortContenders } from "../contender-names.ts";
+import { listQueue } from "../shared-listing.ts";
+import type { Listing, WaitQueue } from "../wait-queue.ts";
 import { type Answer, askLeader } from "./ask-leader.ts";
 import { type CheckedDirectories, checkedSoFar } from "./checked-directories.ts";
-import { sortContenders } from "./contender-names.ts";
-import { listQueue } from "./shared-listing.ts";
-import type { Listing, WaitQueue } from "./wait-queue.ts";
 
 /** An unlisted znode has no known name to watch, so a contender checks again after this time. */
 export const unlistedPollMs = 1_000;

@@ -1,11 +1,11 @@
-import { onAbort } from "../../async/abort.ts";
-import { LinkedQueue } from "../../async/linked-queue.ts";
-import { type EphemeralLedger, ephemeralBytes } from "../../session/ephemeral-ledger.ts";
-import { coreOf, type Session } from "../../session/session.ts";
-import { sessionLocal } from "../../session/session-local.ts";
-import { timers } from "../../time/timers.ts";
+import { onAbort } from "../../../async/abort.ts";
+import { LinkedQueue } from "../../../async/linked-queue.ts";
+import { type EphemeralLedger, ephemeralBytes } from "../../../session/ephemeral-ledger.ts";
+import { coreOf, type Session } from "../../../session/session.ts";
+import { sessionLocal } from "../../../session/session-local.ts";
+import { timers } from "../../../time/timers.ts";
+import { queueKey, type WaitQueue } from "../wait-queue.ts";
 import { CreateOrder } from "./create-order.ts";
-import { queueKey, type WaitQueue } from "./wait-queue.ts";
 
 /**
  * The fractions of the session's limit on ephemeral paths up to which contenders are admitted. The rest is left for
