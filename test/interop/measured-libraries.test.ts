@@ -7,6 +7,7 @@ import { ownPath } from "../support/servers/own-path.ts";
 
 const few: Readonly<Record<Scenario["command"], readonly number[]>> = {
   cycles: [2, 2, 4, 8],
+  backlog: [3, 50, 1],
   permits: [2, 2, 4, 8, 1],
   http: [2, 8, 8],
   handOvers: [3],
@@ -39,7 +40,7 @@ describe("benchmark hosts", () => {
       for (const [command, numbers] of Object.entries(few)) {
         if (host.name === "bare socket" && !withFloor.has(command)) continue;
         if (command === "drained" ? !drainers.has(host.name) : host.name === "hand-made") continue;
-        if ((command === "distributed" || command === "permits") && host.name === "kazoo") continue;
+        if (["distributed", "backlog", "permits"].includes(command) && host.name === "kazoo") continue;
         if (command === "http" && (host.name === "curator" || host.name === "kazoo")) continue;
         const sample = await host.measure(command, connectString, directory, numbers);
         expect(sample.opsPerSecond).toBeGreaterThan(0);

@@ -13,6 +13,7 @@ import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 import org.apache.curator.framework.CuratorFramework;
@@ -52,6 +53,7 @@ public final class CuratorHost {
         int[] numbers = Arrays.stream(words, 3, words.length).mapToInt(Integer::parseInt).toArray();
         return switch (words[0]) {
             case "cycles" -> cycles(servers, base, numbers[0], numbers[1], numbers[2], numbers[3]);
+            case "backlog" -> backlog(servers, base, numbers[0], numbers[1], numbers[2] == 1);
             case "permits" -> permits(servers, base, numbers[0], numbers[1], numbers[2], numbers[3], numbers[4]);
             case "handOvers" -> handOvers(servers, base, numbers[0]);
             case "views" -> CuratorViews.views(servers, base, numbers[0], numbers[1]);
@@ -81,6 +83,37 @@ public final class CuratorHost {
             latencies[index] = System.nanoTime() - start;
         });
         return watch.measured(latencies);
+    }
+
+    private static String backlog(String servers, String base, int count, int waitMs, boolean isWarm) throws Exception {
+        String path = base + "/lock";
+        String[] addresses = servers.split(",");
+        List<CuratorFramework> all = IntStream.range(0, count).parallel()
+            .mapToObj(index -> connect(addresses[index % addresses.length], 10_000)).toList();
+        List<InterProcessMutex> own = all.stream().map(client -> new InterProcessMutex(client, path)).toList();
+        if (isWarm) inLanes(count, count, (index, lane) -> {
+            own.get(index).acquire();
+            own.get(index).release();
+        });
+        InterProcessMutex held = mutex(servers, 0, path);
+        held.acquire();
+        long[] latencies = new long[count];
+        AtomicLong previous = new AtomicLong();
+        List<Future<Object>> turns = IntStream.range(0, count).mapToObj(index -> THREADS.submit(() -> {
+            own.get(index).acquire();
+            long now = System.nanoTime();
+            latencies[index] = now - previous.getAndSet(now);
+            own.get(index).release();
+            return null;
+        })).toList();
+        Thread.sleep(waitMs);
+        Stopwatch watch = new Stopwatch();
+        previous.set(System.nanoTime());
+        held.release();
+        for (Future<Object> turn : turns) turn.get();
+        String result = watch.measured(latencies);
+        inLanes(count, count, (index, lane) -> all.get(index).close());
+        return result;
     }
 
     private static String permits(String servers, String base, int clients, int limit, int lanes, int count, int holdMs) throws Exception {
@@ -140,9 +173,14 @@ public final class CuratorHost {
     }
 
     static CuratorFramework connect(String server) {
+        return connect(server, 30_000);
+    }
+
+    private static CuratorFramework connect(String server, int sessionTimeoutMs) {
         CuratorFramework client = CuratorFrameworkFactory.builder()
             .connectString(server)
-            .sessionTimeoutMs(30_000)
+            .sessionTimeoutMs(sessionTimeoutMs)
+            .connectionTimeoutMs(Math.min(sessionTimeoutMs, 15_000))
             .retryPolicy(new ExponentialBackoffRetry(100, 3))
             .ensembleTracker(false)
             .build();

@@ -47,6 +47,38 @@ async function cycles(
   );
 }
 
+/**
+ * `count` new sessions with the default timeout wait for a held mutex. Measures the time from its release until each
+ * has had its turn.
+ *
+ * @param isWarm 1 if each session takes the mutex once beforehand
+ */
+async function backlog(servers: string, base: string, count: number, waitMs: number, isWarm: number): Promise<object> {
+  const path = `${base}/lock`;
+  const addresses = servers.split(",");
+  const all = await Promise.all(
+    Array.from({ length: count }, (_, index) => connect(addresses[index % addresses.length] ?? servers)),
+  );
+  const own = all.map((client) => new Mutex(client, path));
+  if (isWarm === 1) await Promise.all(own.map(async (mutex) => (await mutex.acquire()).release()));
+  const held = await new Mutex(await clientOf(servers, 0), path).acquire();
+  const latenciesUs = new Float64Array(count);
+  let previous = 0;
+  const turns = own.map(async (mutex, index) => {
+    const lease = await mutex.acquire();
+    latenciesUs[index] = (performance.now() - previous) * 1000;
+    previous = performance.now();
+    await lease.release();
+  });
+  await pause(waitMs);
+  const result = await measured(latenciesUs, () => {
+    previous = performance.now();
+    return Promise.all([held.release(), ...turns]);
+  });
+  await Promise.all(all.map((client) => client.close()));
+  return result;
+}
+
 /** Holds permits of one semaphore in `lanes` concurrent loops, which use the clients round-robin. */
 async function permits(
   servers: string,
@@ -110,6 +142,7 @@ async function openLockSession(server: string): Promise<LockSession> {
 
 await serveCommands({
   cycles,
+  backlog,
   permits,
   http: httpCommand(openLockSession),
   handOvers,

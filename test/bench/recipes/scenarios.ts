@@ -5,6 +5,7 @@ export interface Scenario {
   readonly name: string;
   readonly command:
     | "cycles"
+    | "backlog"
     | "permits"
     | "http"
     | "handOvers"
@@ -48,6 +49,15 @@ interface Cycles {
 
 function cycles({ clients, locks, inFlight, count, handOffs = 0 }: Cycles): Pick<Scenario, "command" | "numbers"> {
   return { command: "cycles", numbers: [clients, locks, inFlight, count, handOffs] };
+}
+
+/**
+ * 100 sessions wait 3 s for a held mutex, and then each takes it once. Only the handovers are timed. A warm connection
+ * has used that mutex before.
+ */
+function backlog(connections: "new" | "warm"): Scenario {
+  const numbers = [100, 3000, connections === "warm" ? 1 : 0];
+  return { name: `lock, 100 waiters, ${connections} connections`, command: "backlog", numbers, rivals: ["curator"] };
 }
 
 /** 40 callers on 10 clients each hold one of 100 permits for 50 ms, so a permit is always free. */
@@ -162,6 +172,8 @@ export const scenarios: readonly Scenario[] = [
       targetRatio: 1.2,
     },
   ),
+  ...nearAndFar(backlog("new")),
+  ...nearAndFar(backlog("warm")),
   ...nearAndFar(
     {
       name: "semaphore, 40 callers, 100 permits",
