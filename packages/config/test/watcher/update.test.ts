@@ -118,8 +118,7 @@ describe.each([undefined, 5])("ConfigWatcher with history: %s", (history) => {
     expect((await config.set({ n: 5 }, { version: 1 })).version).toBe(2);
     await other.delete(path);
     await expect(config.set({ n: 6 }, { version: 2 })).rejects.toMatchObject({ code: "NO_NODE", path });
-    expect((await config.set({ n: 6 }, { version: -1 })).version).toBe(0);
-    await expect(config.set({ n: 7 }, { version: -1 })).rejects.toMatchObject({ code: "BAD_VERSION", path });
+    await expect(config.set({ n: 6 }, { version: -1 })).rejects.toMatchObject({ code: "INVALID_ARGUMENT", path });
   });
 
   test("update() and set() honour signal and timeoutMs, and reject after close()", async () => {
