@@ -139,6 +139,67 @@ describe("compareAndSet() with a schema that strips stored keys", () => {
     expect(await storedAt(shared.path)).toEqual({ ttl: 5, added: 1 });
   });
 
+  test("rejects a swap of two objects that have them", async () => {
+    const host = z.object({ host: z.string() });
+    const hosts = { primary: { host: "a", token: 1 }, standby: { host: "b", token: 2 } };
+    const shared = new SharedValue(client, await store(hosts), { schema: z.object({ primary: host, standby: host }) });
+    const seen = await shared.get();
+    const swapped = { primary: seen.value.standby, standby: seen.value.primary };
+    await expect(shared.compareAndSet(seen, swapped)).rejects.toThrow(/strips.*primary.*edit\(\)/);
+    expect(await storedAt(shared.path)).toEqual(hosts);
+  });
+
+  class Pool {
+    readonly size: number;
+    constructor(size: number) {
+      this.size = size;
+    }
+  }
+  const sized = z.object({ size: z.number() });
+  const filtered = z.array(z.string()).transform((all) => all.filter((name) => name !== "new"));
+
+  test.each<[string, z.ZodType, unknown]>([
+    ["an object that falls back to null", sized.nullable().catch(null), { size: "auto" }],
+    ["a scalar that falls back to null", z.number().nullable().catch(null), "auto"],
+    ["a list that falls back to an empty one", z.array(z.number()).catch([]), [1, "auto"]],
+    ["a filtered list", filtered, ["a", "new"]],
+  ])("keeps %s", async (_, part, data) => {
+    const shared = new SharedValue(client, await store({ part: data, n: 1 }), {
+      schema: z.object({ part, n: z.number() }),
+    });
+    const seen = await shared.get();
+    await shared.compareAndSet(seen, { ...seen.value, n: 2 });
+    expect(await storedAt(shared.path)).toEqual({ part: data, n: 2 });
+  });
+
+  test("rejects an instance that the schema has made of an object with such keys", async () => {
+    const data = { pool: { size: 1, added: 1 } };
+    const pool = sized.transform(({ size }) => new Pool(size));
+    const shared = new SharedValue(client, await store(data), { schema: z.object({ pool }) });
+    const seen = await shared.get();
+    await expect(shared.compareAndSet(seen, seen.value)).rejects.toThrow("edit()");
+    expect(await storedAt(shared.path)).toEqual(data);
+  });
+
+  const map = z.record(z.string(), sized).transform((all) => new Map(Object.entries(all)));
+
+  test.each<[string, z.ZodType, unknown, unknown]>([
+    ["a filtered list", filtered, ["a", "new"], ["a", "b"]],
+    ["an object that becomes a Map", map, { a: { size: 1, added: 1 } }, { a: { size: 2 } }],
+  ])("rejects a change of %s", async (_, part, data, next) => {
+    const shared = new SharedValue(client, await store({ part: data }), { schema: z.object({ part }) });
+    await expect(shared.compareAndSet(await shared.get(), { part: next })).rejects.toThrow("edit()");
+  });
+
+  test.each<[string, z.ZodType, unknown, unknown]>([
+    ["a Set", z.array(z.string()).transform((all) => new Set(all)), ["a", "b"], ["b"]],
+    ["a Map", map, { a: { size: 1 } }, { b: { size: 2 } }],
+  ])("replaces the stored form of %s that has all stored data", async (_, part, data, next) => {
+    const shared = new SharedValue(client, await store({ part: data }), { schema: z.object({ part }) });
+    await shared.compareAndSet(await shared.get(), { part: next });
+    expect(await storedAt(shared.path)).toEqual({ part: next });
+  });
+
   test("replaces them if the value has them", async () => {
     const shared = new SharedValue(client, await store({ ttl: 5, added: 1 }), { schema: z.object({ ttl: seconds }) });
     const next = { ttl: 6, added: 2 };

@@ -55,6 +55,23 @@ test.each<[string, Change]>([
   await expect(updated("json", text, change, schema)).rejects.toThrow(/edit\(\).*two places/s);
 });
 
+const staged = z.object({ pool: z.number(), live: db, pending: db.optional() });
+const stages = { pool: 0, token: "r", live: { pool: 1, token: "l" }, pending: { pool: 2, token: "p" } };
+
+test.each<[string, Change]>([
+  ["two spreads", ({ pending, ...rest }) => ({ ...rest, live: { ...rest.live, ...pending } })],
+  ["two spreads at the root", ({ pending, ...rest }) => ({ ...rest, ...pending })],
+  ["Object.assign()", ({ pending, ...rest }) => ({ ...rest, live: Object.assign(rest.live, pending) })],
+])("update() rejects %s if one of the combined objects vanishes with stripped keys", async (_, change) => {
+  await expect(updated("json", JSON.stringify(stages), change, staged)).rejects.toThrow(/edit\(\).*strips/s);
+});
+
+test("update() keeps the stripped keys of an object that is combined with one that stays", async () => {
+  const change: Change = (d) => void (d.live = { ...d.live, ...d.pending });
+  const written = await updated("json", JSON.stringify(stages), change, staged);
+  expect(JSON.parse(written ?? "")).toEqual({ ...stages, live: { pool: 2, token: "l" } });
+});
+
 test("update() keeps the stripped keys of an object that a literal replaces under its key", async () => {
   const written = await updated("json", text, (d) => void (d.stages.prod = { db: { pool: 5 } }), schema);
   expect(JSON.parse(written ?? "").stages.prod).toEqual({ db: { pool: 5, token: "p" } });

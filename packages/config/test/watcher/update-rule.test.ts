@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import * as z from "zod";
 import { type Change, updated } from "../support/updated.ts";
 
@@ -88,10 +88,88 @@ test("update() keeps the stored form of a converted key that is assigned its own
   expect(result).toEqual({ dsn: "PASSWORD", n: 2 });
 });
 
-test("update() stores a string that equals the default of another key with the same name", async () => {
-  const schema = z.object({ db, replicas: z.array(db.extend({ host: z.string() })) });
-  const result = await after(schema, { db: {}, replicas: [] }, (d) => void d.replicas.push({ ...d.db }));
-  expect(result).toEqual({ db: {}, replicas: [{ host: "a" }] });
+const login = z.object({ kind: z.literal("login"), password: z.string().default("hunter2") });
+const auth = z.discriminatedUnion("kind", [login, z.object({ kind: z.literal("none") })]);
+
+test.each<[string, z.ZodType, unknown, Change]>([
+  [
+    "another member of a union",
+    z.object({ auth }),
+    { auth: { kind: "login" } },
+    (d) => ({ auth: { ...d.auth, kind: "none" } }),
+  ],
+  [
+    "another member at another index",
+    z.array(auth),
+    [{ kind: "none" }, { kind: "login" }],
+    (d) => d.slice(1).map((item: object) => ({ ...item, kind: "none" })),
+  ],
+  [
+    "a list without that default",
+    z.object({ active: z.array(db), retired: z.array(z.object({ password: z.string(), at: z.number() })) }),
+    { active: [{}], retired: [] },
+    (d) => void d.retired.push({ ...d.active.shift(), at: 1 }),
+  ],
+])("update() rejects a spread that takes a default password to %s", async (_, schema, stored, change) => {
+  await expect(after(schema, stored, change)).rejects.toThrow("edit()");
+});
+
+const moved = (item: { dsn: unknown }): object => ({ ...item, dsn: String(item.dsn).replace("@a", "@b") });
+
+describe.each([
+  ["string", resolved],
+  ["URL", resolved.transform((text) => new URL(text))],
+])("with a password that the schema resolves into a %s", (_kind, dsn) => {
+  const stored = [{ dsn: "pg://c/db" }, { dsn: "pg://u:PASSWORD@a/db" }];
+
+  test.each<[string, Change]>([
+    ["takes the index of another item", (d) => d.slice(1).map(moved)],
+    ["is appended", (d) => [...d, moved(d[1])]],
+    ["is made of a clone", (d) => JSON.parse(JSON.stringify(d)).slice(1).map(moved)],
+  ])("update() rejects a changed copy that %s", async (_, change) => {
+    await expect(after(z.array(z.object({ dsn })), stored, change)).rejects.toThrow(/edit\(\).*secret/s);
+  });
+});
+
+test("update() rejects a spread that takes a default URL with a password to another index", async () => {
+  const url = z
+    .string()
+    .default("pg://u:hunter2@a/db")
+    .transform((text) => new URL(text));
+  const change: Change = (d) => d.slice(1).map((item: object) => ({ ...item }));
+  await expect(after(z.array(z.object({ url })), [{ url: "pg://c/db" }, {}], change)).rejects.toThrow("edit()");
+});
+
+test("update() accepts a new item if the schema only trims and lowercases the strings of the others", async () => {
+  const schema = z.array(z.object({ mail: z.string().trim().toLowerCase() }));
+  expect(await after(schema, [{ mail: "A " }], (d) => [...d, { mail: "b" }])).toEqual([{ mail: "A " }, { mail: "b" }]);
+});
+
+test.each<[string, unknown[], Change]>([
+  ["a clone after a removal", [{ n: 1, tokens: ["own"] }, { n: 2 }], (d) => structuredClone(d).slice(1)],
+  ["reversed clones", [{ n: 1, tokens: ["own"] }, { n: 2 }], (d) => structuredClone(d).toReversed()],
+  ["reversed spreads", [{ n: 1 }, { n: 2 }], (d) => d.toReversed().map((item: object) => ({ ...item }))],
+])("update() does not store the default list of %s", async (_, stored, change) => {
+  const schema = z.array(z.object({ n: z.number(), tokens: z.array(z.string()).default(["hunter2"]) }));
+  expect(await after(schema, stored, change)).toEqual(change(stored));
+});
+
+test("update() stores an assigned string that equals the default of another key with the same name", async () => {
+  const level = (fallback: string): z.ZodType => z.object({ level: z.string().default(fallback) });
+  const schema = z.object({ log: level("info"), audit: level("warn") });
+  const result = await after(schema, { log: {}, audit: {} }, (d) => void (d.audit.level = "info"));
+  expect(result).toEqual({ log: {}, audit: { level: "info" } });
+});
+
+test("update() stores an assigned string that equals the default of another item", async () => {
+  const schema = z.array(z.object({ region: z.string().default("eu") }));
+  expect(await after(schema, [{}, { region: "us" }], (d) => void (d[1].region = "eu"))).toEqual([{}, { region: "eu" }]);
+});
+
+test("update() stores the literals that replace a default list", async () => {
+  const schema = z.object({ list: z.array(z.object({ a: z.number() })).default([{ a: 1 }]) });
+  const list = [{ a: 1 }, { a: 2 }];
+  expect(await after(schema, {}, (d) => void (d.list = list))).toEqual({ list });
 });
 
 test("update() accepts a new item if other objects have the same stripped key", async () => {

@@ -11,9 +11,8 @@ import { childOf, hasStrippedKeys, isContainer, isReshaped, noPart, type Part } 
 export class Draft {
   readonly root: Part;
   readonly #partsByObject = new Map<unknown, Part>();
-  /** An object that hides data has this key, with its index in `#marked`. A spread copies it, and no loop sees it. */
-  readonly #mark = Symbol("quorate.origin");
-  readonly #marked: Part[] = [];
+  /** An object that hides data has a symbol of its own as a key. A spread copies it, and no loop sees it. */
+  readonly #partsByMark = new Map<symbol, Part>();
 
   /** @param draft a copy of `output`, for the callback */
   constructor(stored: unknown, output: unknown, draft: unknown) {
@@ -36,10 +35,10 @@ export class Draft {
     return this.#partsByObject.get(value);
   }
 
-  /** The part that the value is a spread of; undefined if it is none, or if that part hides no data. */
-  originalOf(value: unknown): Part | undefined {
-    const index: unknown = isRecord(value) ? Reflect.get(value, this.#mark) : undefined;
-    return typeof index === "number" ? this.#marked[index] : undefined;
+  /** The parts that hide data and were spread into the value, in that order. A part of the draft is its own original. */
+  originalsOf(value: unknown): Part[] {
+    if (this.#partsByMark.size === 0 || !isRecord(value)) return [];
+    return Object.getOwnPropertySymbols(value).flatMap((mark) => this.#partsByMark.get(mark) ?? []);
   }
 
   #link(stored: unknown, output: unknown, draft: unknown, parent: Part | undefined): Part {
@@ -59,7 +58,11 @@ export class Draft {
     }
     part.children = children;
     part.hidesData ||= hasStrippedKeys(part);
-    if (part.hidesData && isRecord(draft)) Reflect.set(draft, this.#mark, this.#marked.push(part) - 1);
+    if (part.hidesData && isRecord(draft)) {
+      const mark = Symbol("quorate.origin");
+      this.#partsByMark.set(mark, part);
+      Reflect.set(draft, mark, true);
+    }
     return part;
   }
 }

@@ -51,15 +51,20 @@ export class Merge {
     if (!isContainer(next) && isSame(next, here.output)) return here;
     const own = draft.partOf(next);
     if (own !== undefined) return own;
-    const original = draft.originalOf(next);
-    if (original !== undefined) {
-      const replacesOriginal = !this.#isInResult(original) || (place === "key" && original === here);
-      // Otherwise the original was only the template of a new object.
-      return replacesOriginal ? original : noPart;
-    }
+    const originals = draft.originalsOf(next);
+    if (place === "key" && originals.includes(here)) return here;
+    // An original that stays was only the template of a new object.
+    if (originals.length > 0) return originals.find((original) => !this.#isInResult(original)) ?? noPart;
     if (isContainer(here.draft) && this.#isInResult(here)) return noPart;
-    // An index does not identify an item, so a new item must not inherit what the draft hides.
-    return place === "index" && here.hidesData && !Array.isArray(next) ? noPart : here;
+    if (place === "key") return here;
+    // An index does not identify an item, so a new item must not inherit what the draft hides, or the keys of a default.
+    return here.stored === undefined || (here.hidesData && !Array.isArray(next)) ? noPart : here;
+  }
+
+  /** An object continues only one stored object, so it is new for each other one that was spread into it and is gone. */
+  #noteCombined(source: Part, next: unknown, path: Path): void {
+    const originals = this.#input.draft.originalsOf(next);
+    if (originals.some((original) => original !== source && !this.#isInResult(original))) this.newObject ??= path;
   }
 
   #isInResult({ draft }: Part): boolean {
@@ -68,6 +73,7 @@ export class Merge {
   }
 
   #value(source: Part, next: unknown, path: Path): unknown {
+    this.#noteCombined(source, next, path);
     return source.stored !== undefined && isUnchanged(source, next) ? source.stored : this.#write(source, next, path);
   }
 
@@ -85,9 +91,10 @@ export class Merge {
   #object(source: Part, next: Members, path: Path): unknown {
     const stored = isRecord(source.stored) ? source.stored : undefined;
     const entries: [string, unknown][] = [];
-    if (stored === undefined && this.#input.draft.partOf(next) === undefined) this.newObject ??= path;
+    const isCopy = source.draft !== next;
+    if (stored === undefined && isCopy) this.newObject ??= path;
     for (const key of new Set([...Object.keys(stored ?? {}), ...Object.keys(next)])) {
-      const value = this.#entry(source, key, member(next, key), path);
+      const value = this.#entry(source, key, member(next, key), path, isCopy);
       if (value !== undefined) entries.push([key, value]);
     }
     const written = Object.fromEntries(entries);
@@ -95,17 +102,25 @@ export class Merge {
     return written;
   }
 
-  /** The value to store for a key; undefined if the key is not stored. */
-  #entry(object: Part, key: string, next: unknown, path: Path): unknown {
+  /**
+   * The value to store for a key; undefined if the key is not stored.
+   *
+   * @param isCopy whether the key is in an object that the callback has made
+   */
+  #entry(object: Part, key: string, next: unknown, path: Path, isCopy: boolean): unknown {
     const here = partAt(object, key);
     // The callback cannot delete a key that the draft lacks.
     if (next === undefined) return here.output === undefined ? member(object.stored, key) : undefined;
     const source = this.#sourceOf(here, next, "key");
+    const keyPath = [...path, key];
+    this.#noteCombined(source, next, keyPath);
     // The schema would supply the former value of this key again.
     const isDisplaced = source !== here && source.stored === undefined && here.output !== undefined;
     if (!isDisplaced && isUnchanged(source, next)) return source.stored;
-    const keyPath = [...path, key];
-    return this.#input.strings?.omits(next, keyPath) === true ? undefined : this.#write(source, next, keyPath);
+    const { strings } = this.#input;
+    if (strings?.omits(source, next, key, isCopy) === true) return undefined;
+    if (isCopy) strings?.assertCopyable(source, next, keyPath);
+    return this.#write(source, next, keyPath);
   }
 
   #list(list: Part, next: readonly unknown[], path: Path): unknown {
@@ -114,7 +129,7 @@ export class Merge {
       throw new UnknownFormError("has items that the schema converts or sorts", path);
     return Array.from(next, (item, index) => {
       const source = this.#sourceOf(partAt(list, index), item, "index");
-      if (isRecord(item) && (draft.partOf(item) ?? draft.originalOf(item)) !== source)
+      if (isRecord(item) && source.draft !== item && !draft.originalsOf(item).includes(source))
         this.newObject ??= [...path, index];
       return this.#value(source, item, [...path, index]) ?? null;
     });

@@ -30,14 +30,9 @@ export async function mergedDocument(
   if (read === undefined)
     return { kind: "value", value: new Merge({ draft, next, normalize, strings: undefined }).document };
 
-  const strings = new SchemaStrings(draft.root);
-  let merge: Merge;
-  let result: DecodeResult<unknown>;
-  do {
-    merge = new Merge({ draft, next, normalize, strings });
-    assertKeepsStrippedKeys(draft, merge);
-    result = await read(merge.document);
-  } while (strings.restoreUnrelatedKeys(result));
+  const merge = new Merge({ draft, next, normalize, strings: new SchemaStrings(draft.root) });
+  assertKeepsStrippedKeys(draft, merge);
+  const result = await read(merge.document);
   if (result.kind === "invalid") return result;
 
   const forms = { wanted: next, written: merge.document, read: outputOf(result) };

@@ -4,73 +4,88 @@
  *
  * @module
  */
-import { type DecodeResult, isReference, isShared, isUrl, partsOf } from "@quorate/core/internal";
+import { isReference, isShared, isUrl, partsOf } from "@quorate/core/internal";
 import type { Path } from "../editor.ts";
 import { UnknownFormError } from "../errors.ts";
-import { valueAt } from "../same.ts";
-import { isReshaped, type Part, partAt } from "./parts.ts";
+import { isSame } from "../same.ts";
+import { isReshaped, type Part } from "./parts.ts";
+
+const madeBySchema = "is a string that the schema has made, and may contain a secret";
 
 export class SchemaStrings {
   readonly #root: Part;
   /** The strings that the schema has made of another stored value, such as a secret of its name. */
   readonly #converted = new Set<unknown>();
+  /** The names of the keys at which the schema has done more to a string than to trim it or change its case. */
+  readonly #resolvedKeys = new Set<PropertyKey | undefined>();
   /** The strings that the schema has supplied, such as a default from the environment, by the name of their key. */
-  readonly #supplied = new Map<PropertyKey | undefined, Set<unknown>>();
-  /** The keys that the last merge has left to the schema, by `idOf()` their path. */
-  readonly #omitted = new Map<string, Path>();
-  /** Those that turned out to be other keys of the same name. */
-  readonly #unrelated = new Set<string>();
+  readonly #supplied = new Map<string, Set<unknown>>();
+  /** The passwords of the URLs that the schema has supplied or converted. */
+  readonly #passwords = new Set<string>();
+  #storedValues: ReadonlySet<unknown> | undefined;
 
   constructor(root: Part) {
     this.#root = root;
     this.#collect(root, "", false);
-    if (this.#converted.size === 0) return;
-    // A string that is stored already is not a secret.
-    for (const content of partsOf([root.stored]).values()) for (const item of content) this.#converted.delete(item);
   }
 
   /** @throws UnknownFormError if `next` must not be written in the place of the part */
   assertWritable(part: Part, next: unknown, path: Path): void {
-    if (this.#converted.has(next) || isConvertedString(part) || keepsSuppliedPassword(part, next))
-      throw new UnknownFormError("is a string that the schema has made, and may contain a secret", path);
+    const isMade =
+      next instanceof URL ? this.#passwords.has(next.password) : this.#converted.has(next) && !this.#isStored(next);
+    if (isMade || isConvertedString(part)) throw new UnknownFormError(madeBySchema, path);
     // No comparison can see its private state, and `toJSON()` may hide a password.
     if (isReference(next) && isShared(next) && !isUrl(next))
       throw new UnknownFormError("is an instance, whose stored form is unknown", path);
   }
 
-  /** Whether to leave a key to the schema, which has supplied this value for a key of that name. A copy has such keys. */
-  omits(value: unknown, path: Path): boolean {
-    if (this.#supplied.get(path.at(-1))?.has(value) !== true || this.#unrelated.has(idOf(path))) return false;
-    this.#omitted.set(idOf(path), path);
-    return true;
+  /**
+   * Checks a changed key of a copy. In a list or at a new key, the copy's original is unknown, so its string may have been
+   * built from any resolved string of that name.
+   *
+   * @throws UnknownFormError
+   */
+  assertCopyable(part: Part, next: unknown, path: Path): void {
+    if (typeof next !== "string" && !(next instanceof URL)) return;
+    if (!this.#resolvedKeys.has(path.at(-1)) || this.#isStored(String(next))) return;
+    if (part.stored === undefined || path.some((key) => typeof key === "number"))
+      throw new UnknownFormError("may come from a string that the schema has made, and contain a secret", path);
   }
 
   /**
-   * Stops omitting the keys for which the schema supplies nothing. They only share a name with a default, as the `host`
-   * of a replica does with that of the database.
-   *
-   * @param result what the schema returns for the merged document
-   * @returns whether there were any
+   * Whether to leave a key to the schema, which has supplied its string, or a string of its list, for a key of that name.
+   * A copy may have that string from any object. If the schema does not supply it again, the call rejects by rule 3.
    */
-  restoreUnrelatedKeys(result: DecodeResult<unknown>): boolean {
-    const invalid = new Set(result.kind === "invalid" ? result.issues.map(({ path }) => idOf(path ?? [])) : []);
-    const count = this.#unrelated.size;
-    for (const [id, path] of this.#omitted) {
-      const isMissing = result.kind === "value" ? valueAt(result.value, path) === undefined : invalid.has(id);
-      if (isMissing && !isInDefault(this.#root, path)) this.#unrelated.add(id);
-    }
-    this.#omitted.clear();
-    return this.#unrelated.size > count;
+  omits({ output }: Part, next: unknown, key: string, isCopy: boolean): boolean {
+    const supplied = itemsOf(next).filter((item) => this.#supplied.get(key)?.has(item) === true);
+    if (supplied.length === 0) return false;
+    const own = new Set(itemsOf(output));
+    return isSame(next, output) || (isCopy && supplied.some((item) => !own.has(item)));
   }
 
+  /** A string that is stored already is not a secret. */
+  #isStored(value: unknown): boolean {
+    this.#storedValues ??= new Set([...partsOf([this.#root.stored]).values()].flat());
+    return this.#storedValues.has(value);
+  }
+
+  /** @param key for an item, the key of its list */
   #collect(part: Part, key: string, isInConverted: boolean): void {
     const { stored, output, children } = part;
     if (stored === output) return;
     const isConverted = isInConverted || isReshaped(part);
-    for (const [name, child] of children) this.#collect(child, name, isConverted);
+    for (const [name, child] of children) this.#collect(child, Array.isArray(output) ? key : name, isConverted);
+    if (output instanceof URL && (typeof stored !== "string" || isConvertedString(part))) {
+      if (output.password !== "") this.#passwords.add(output.password);
+      if (isConverted || output.password !== "") this.#resolvedKeys.add(key);
+    }
     if (typeof output !== "string" || output === "") return;
-    if (isConverted) this.#converted.add(output);
-    else this.#supplied.set(key, (this.#supplied.get(key) ?? new Set()).add(output));
+    if (!isConverted) {
+      this.#supplied.set(key, (this.#supplied.get(key) ?? new Set()).add(output));
+      return;
+    }
+    this.#converted.add(output);
+    if (typeof stored !== "string" || folded(stored) !== folded(output)) this.#resolvedKeys.add(key);
   }
 }
 
@@ -80,17 +95,11 @@ function isConvertedString({ stored, output }: Part): boolean {
   return typeof output === "string" && output !== stored;
 }
 
-function keepsSuppliedPassword({ stored, output }: Part, next: unknown): boolean {
-  if (typeof stored === "string" || !(output instanceof URL) || !(next instanceof URL)) return false;
-  return output.password !== "" && next.password === output.password;
+function folded(text: string): string {
+  return text.trim().toLowerCase();
 }
 
-/** Whether the path leads into a section or a list whose content the schema has supplied. */
-function isInDefault(part: Part, [key, ...rest]: Path): boolean {
-  if (key === undefined) return false;
-  return (!isReference(part.stored) && part.children.size > 0) || isInDefault(partAt(part, key), rest);
-}
-
-function idOf(path: Path): string {
-  return JSON.stringify(path.map(String));
+/** The items of a list and of its inner lists, or else the value itself. */
+function itemsOf(value: unknown): unknown[] {
+  return Array.isArray(value) ? value.flatMap(itemsOf) : [value];
 }
