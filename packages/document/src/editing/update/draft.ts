@@ -38,7 +38,8 @@ export class Draft {
   /** The parts that hide data and were spread into the value, in that order. A part of the draft is its own original. */
   originalsOf(value: unknown): Part[] {
     if (this.#partsByMark.size === 0 || !isRecord(value)) return [];
-    return Object.getOwnPropertySymbols(value).flatMap((mark) => this.#partsByMark.get(mark) ?? []);
+    const parts = Object.getOwnPropertySymbols(value).map((mark) => this.#partsByMark.get(mark));
+    return parts.filter((part) => part !== undefined);
   }
 
   #link(stored: unknown, output: unknown, draft: unknown, parent: Part | undefined): Part {

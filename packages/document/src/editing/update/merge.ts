@@ -112,13 +112,13 @@ export class Merge {
     // The callback cannot delete a key that the draft lacks.
     if (next === undefined) return here.output === undefined ? member(object.stored, key) : undefined;
     const source = this.#sourceOf(here, next, "key");
-    const keyPath = [...path, key];
-    this.#noteCombined(source, next, keyPath);
+    if (isReference(next)) this.#noteCombined(source, next, [...path, key]);
     // The schema would supply the former value of this key again.
     const isDisplaced = source !== here && source.stored === undefined && here.output !== undefined;
     if (!isDisplaced && isUnchanged(source, next)) return source.stored;
     const { strings } = this.#input;
     if (strings?.omits(source, next, key, isCopy) === true) return undefined;
+    const keyPath = [...path, key];
     if (isCopy) strings?.assertCopyable(source, next, keyPath);
     return this.#write(source, next, keyPath);
   }

@@ -57,7 +57,8 @@ export class SchemaStrings {
    * A copy may have that string from any object. If the schema does not supply it again, the call rejects by rule 3.
    */
   omits({ output }: Part, next: unknown, key: string, isCopy: boolean): boolean {
-    const supplied = itemsOf(next).filter((item) => this.#supplied.get(key)?.has(item) === true);
+    const strings = this.#supplied.get(key);
+    const supplied = strings === undefined ? [] : itemsOf(next).filter((item) => strings.has(item));
     if (supplied.length === 0) return false;
     const own = new Set(itemsOf(output));
     return isSame(next, output) || (isCopy && supplied.some((item) => !own.has(item)));
