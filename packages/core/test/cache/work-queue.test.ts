@@ -55,6 +55,32 @@ describe("WorkQueue", () => {
     expect(queue.has("read", "/a")).toBe(false);
   });
 
+  it("currentWork() waits for a rerun that is already due, but not for later work", async () => {
+    const done = vi.fn();
+    queue.add("read", "/a", false);
+    queue.add("read", "/a", false);
+    void queue.currentWork().then(done);
+    queue.add("read", "/b", false);
+    await finish("/a");
+    queue.add("read", "/a", false);
+    expect(done).not.toHaveBeenCalled();
+    await finish("/a");
+    expect(done).toHaveBeenCalled();
+  });
+
+  it.each(["a retry succeeds", "the queue closes"])("currentWork() waits after a failure until %s", async (end) => {
+    const done = vi.fn();
+    queue.add("read", "/a", false);
+    queue.add("read", "/a", false);
+    void queue.currentWork().then(done);
+    await fail("/a");
+    expect(done).not.toHaveBeenCalled();
+    if (end === "the queue closes") queue.close();
+    else queue.retryNow();
+    await finish("/a");
+    expect(done).toHaveBeenCalled();
+  });
+
   it("treats different kinds of work on one path separately", () => {
     queue.add("read", "/a", false);
     queue.add("list", "/a", false);
