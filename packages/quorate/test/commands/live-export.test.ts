@@ -89,3 +89,10 @@ test("export includes a znode that moves between the reads of its new and its ol
   const move = () => client.transaction().delete(job).create("/app/failed/a", "1").commit();
   expect((await exportDuring(move, "get", "/app/items")).stdout).toContain('"failed/a"');
 });
+
+test("export checks for moves without further requests if no znode is deleted meanwhile", async () => {
+  const exists = vi.spyOn(Client.prototype, "exists");
+  onTestFinished(() => exists.mockRestore());
+  expect(await call(["export", "/app"], server)).toMatchObject({ status: 0 });
+  expect(exists.mock.calls.filter(([path]) => path.startsWith("/app"))).toEqual([]);
+});
