@@ -12,10 +12,14 @@ export interface Traffic {
 export class TrafficMeter {
   /** While true, no new connection succeeds. */
   isOffline = false;
-  readonly #transport = defaultTransport();
+  readonly #transport: Transport;
   readonly #drops = new Set<() => void>();
   #requests = 0;
   #bytes = 0;
+
+  constructor(transport: Transport = defaultTransport()) {
+    this.#transport = transport;
+  }
 
   connect(connectString: string, options?: ConnectOptions): Promise<Client> {
     const transport: Transport = {
