@@ -88,8 +88,8 @@ export async function planUpdate<Value>(
   const editsText = syntax !== undefined && !(prefersEncoding && (await isAsEncoded(typed, data, stored)));
   if (editsText && stored.kind === "value") stored = exceededEditLimit(data, stored.value) ?? stored;
 
-  // Instances cannot be copied, so the draft gets its own from a second decoding.
-  const hasInstances = instancesIn(value).length > 0;
+  // Instances cannot be copied, so the draft gets its own from a second decoding. No known syntax decodes any.
+  const hasInstances = (syntax === undefined || format.hasSchema) && instancesIn(value).length > 0;
   let source = value;
   if (hasInstances) {
     const twin = (await typed.valueIn(node, op)).value;
@@ -122,7 +122,7 @@ async function currentValue<Value>(
   op: string,
 ): Promise<{ readonly value: Value; readonly isStored: boolean }> {
   if (decoded?.kind === "value") {
-    const read = await typed.format.readDecoded(node?.data ?? null, { kind: "value", value: copyOf(decoded.value) });
+    const read = await typed.format.readDecoded(node?.data ?? null, { kind: "value", value: treeOf(decoded.value) });
     if (read.kind === "value") return { value: read.value, isStored: true };
   }
   return typed.valueIn(node, op);

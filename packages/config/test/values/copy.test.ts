@@ -1,4 +1,4 @@
-import { copyOf, isMutable, sharedValue } from "@quorate/core/internal";
+import { copyOf, sharedValue } from "@quorate/core/internal";
 import { describe, expect, test } from "vitest";
 
 const date = new Date(0);
@@ -76,7 +76,7 @@ describe("sharedValue()", () => {
     [{ a: [1] }, false],
     [[new Map()], true],
     [{ a: { b: date } }, true],
-  ])("isMutable(%o) is %s", (of, expected) => expect(isMutable(of)).toBe(expected));
+  ])("sharedValue(%o) copies for each reader: %s", (of, expected) => expect("get" in sharedValue(of)).toBe(expected));
 });
 
 test("sharedValue() copies only the mutable parts and their ancestors for each reader", () => {
