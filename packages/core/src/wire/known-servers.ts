@@ -81,11 +81,11 @@ export class KnownServers {
     return {
       detectVersion: async (send, session) => {
         if (isKeeperPassword(session.password) || this.#possibleKeepers.has(key)) {
-          const { acknowledgedAt } = session;
+          const { acknowledgedAt } = session.evidence;
           session.keeper = await readKeeperCapabilities(send);
           if (session.keeper !== undefined) {
             // These reads did not extend the session.
-            session.acknowledgedAt = acknowledgedAt;
+            session.evidence.revertTo(acknowledgedAt);
             return "3.4";
           }
           this.#possibleKeepers.delete(key);

@@ -173,7 +173,7 @@ test("a ConnectResponse that is not admitted neither reaches the C client nor co
     bytes += chunk.length;
   });
   fromServer(connectResponse());
-  expect(ticket.acknowledgedAt).toBeUndefined();
+  expect(ticket.evidence.acknowledgedAt).toBeUndefined();
   isAdmitted = true;
   await open();
   expect(bytes).toBe(connectResponse().length);
@@ -182,7 +182,7 @@ test("a ConnectResponse that is not admitted neither reaches the C client nor co
 test("the relay acknowledges the handshake's send time, and reports a later close without handshake hints", async () => {
   const before = performance.now();
   await open();
-  expect(ticket.acknowledgedAt).toBeLessThan(before);
+  expect(ticket.evidence.acknowledgedAt).toBeLessThan(before);
   hangUp();
   expect(eventLog).toEqual(["the server hung up"]);
 });
@@ -259,7 +259,7 @@ test("an unsolicited response breaks the relay and does not reach the C client",
 
 test("a write that times out in the ensemble breaks the relay and does not confirm the session", async () => {
   await open();
-  const { acknowledgedAt } = ticket;
+  const { acknowledgedAt } = ticket.evidence;
   const write: Operation = { op: "delete", path: "/a", version: -1 };
   expectCall(write);
   send(5, write);
@@ -268,7 +268,7 @@ test("a write that times out in the ensemble breaks the relay and does not confi
   respond(Xid.ping, -7);
   respond(5, -7);
   expect(eventLog).toEqual(["pong", expect.stringContaining("timed out in the ensemble")]);
-  expect(ticket.acknowledgedAt).toBe(acknowledgedAt);
+  expect(ticket.evidence.acknowledgedAt).toBe(acknowledgedAt);
 });
 
 test("a response above 64 MiB rejects its read, and the relay continues after it", async () => {
