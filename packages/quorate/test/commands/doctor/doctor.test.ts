@@ -6,8 +6,10 @@ import { EmbeddedServer } from "@quorate/testing";
 import { afterEach, expect, test, vi } from "vitest";
 import { refusingPort } from "../../../../../test/support/network/refusing-port.ts";
 import { measureClock } from "../../../src/commands/doctor/check-clocks.ts";
+import { checkMinSessionTimeout } from "../../../src/commands/doctor/check-min-session-timeout.ts";
 import { checkEnsemble, checkServers } from "../../../src/commands/doctor/check-servers.ts";
 import { checkSession } from "../../../src/commands/doctor/check-session.ts";
+import type { Finding } from "../../../src/commands/doctor/findings.ts";
 import { call } from "../../support/call.ts";
 
 const { signal } = new AbortController();
@@ -37,6 +39,32 @@ test.for([
     { server: { host: "127.0.0.1", port }, tls: undefined, timeoutMs: 60_000, signal },
   ]);
   expect(finding).toMatchObject({ verdict: "problem", advice: expect.stringContaining(setting) });
+});
+
+test.for([
+  [999, 1, [{ verdict: "problem", found: expect.stringContaining("999 ms"), advice: expect.stringContaining("1000") }]],
+  [1_000, 0, []],
+] as const)(
+  "doctor with a minSessionTimeout of %i ms and a tick of 500 ms exits with status %i",
+  async ([minSessionTimeoutMs, expectedStatus, expected]) => {
+    await using server = await EmbeddedServer.start({ tickTimeMs: 500, minSessionTimeoutMs });
+    const { status, stdout } = await call(["doctor", "--json", "--admin-port", String(server.port)], server);
+    const { findings } = JSON.parse(stdout) as { readonly findings: readonly Finding[] };
+    expect(findings.filter(({ check }) => check === "minSessionTimeout")).toMatchObject(expected);
+    expect(status).toBe(expectedStatus);
+  },
+);
+
+test("checkMinSessionTimeout() returns a note if the server does not allow conf", async () => {
+  await using server = createServer((socket) =>
+    socket.once("data", () => socket.end("conf is not executed because it is not in the whitelist.\n")),
+  );
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const { port } = server.address() as AddressInfo;
+  const query = { server: { host: "127.0.0.1", port }, tls: undefined, timeoutMs: 60_000, signal };
+  expect(await checkMinSessionTimeout(query)).toMatchObject([
+    { verdict: "note", found: expect.stringContaining("4lw.commands.whitelist") },
+  ]);
 });
 
 test("checkEnsemble() reports several leaders as a problem and mixed versions as a warning", () => {
