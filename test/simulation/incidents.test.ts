@@ -1,9 +1,11 @@
 /** Incidents in which work must end or go on, and the log must name the cause. */
 import { type Client, type ConnectOptions, connect, wireDriver } from "@quorate/core";
+import { untilAborted } from "@quorate/core/internal";
 import { LeaderLatch, type Term } from "@quorate/leader";
 import { EphemeralNode } from "@quorate/liveness";
 import { Mutex, ReadWriteLock, Semaphore } from "@quorate/lock";
 import { ServiceRegistry } from "@quorate/registry";
+import { Schedule } from "@quorate/schedule";
 import { Shards } from "@quorate/shards";
 import { simulate } from "@quorate/testing/simulation";
 import { describe, expect, it } from "vitest";
@@ -80,6 +82,23 @@ describe("delete() with recursive", () => {
       expect(terms).toBe(2);
       expect(error).toMatchObject({ code: "NOT_EMPTY", message: expect.stringContaining("this election") });
     }));
+
+  it.for([
+    ["schedule", (client: Client) => new Schedule(client, "/app/job", { every: "1m" }).run(() => {})],
+    [
+      "group of shards",
+      (client: Client) => new Shards(client, "/app/job", { count: 4 }).run(({ signal }) => untilAborted(signal)),
+    ],
+  ] as const)("rejects with NOT_EMPTY and names a %s whose 10 processes rejoin", ([kind, run]) =>
+    simulate({ seed: 1 }, async (world) => {
+      const { connectString } = world.ensemble({ members: 1 });
+      for (let count = 0; count < 10; count++) run(await connect(connectString, { logger: false })).catch(() => {});
+      await sleep(15_000);
+      const operator = await connect(connectString, distant(20));
+      const error = await operator.delete("/app", { recursive: true }).catch((reason: unknown) => reason);
+      expect(error).toMatchObject({ code: "NOT_EMPTY", message: expect.stringContaining(`rejoined this ${kind}`) });
+    }),
+  );
 
   it("rejects with NOT_EMPTY while kept nodes keep refilling the tree, and then deletes no more znodes", () =>
     simulate({ seed: 1 }, async (world) => {

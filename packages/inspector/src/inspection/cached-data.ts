@@ -1,6 +1,6 @@
 import { gunzipSync } from "node:zlib";
 import type { CachedNode } from "@quorate/core";
-import { barrierMarker, ignoreError, isRevokedHolder, nodeName } from "@quorate/core/internal";
+import { barrierMarker, ignoreError, isRevokedHolder, nodeName, tokenOfProclamation } from "@quorate/core/internal";
 import { cachedDeadLetterData } from "./layouts/dead-letters.ts";
 import { shortenedEntry } from "./layouts/service.ts";
 import { drainRecordStart, startsLikeDrainRecord } from "./layouts/vacant.ts";
@@ -24,7 +24,7 @@ export function cachedData({ path, data, stat }: CachedNode): Uint8Array | null 
   if (deadLetter !== undefined) return deadLetter;
   if (data === null || data.length > maxScheduleBytes) return null;
   if (startsLikeDrainRecord(data)) return Buffer.from(drainRecordStart);
-  if (isProclamation(data)) return data.slice(0, maxProclamationBytes);
+  if (tokenOfProclamation(data) !== undefined) return data.slice(0, maxProclamationBytes);
   if (nodeName(path) === "state" && has(data, "settledUntil")) return data;
   if (nodeName(path) === "control" && has(data, '{"pauses":')) return data;
   if (isRevokedHolder(data)) return data.length <= 2 * maxIdBytes ? data : null;
@@ -44,11 +44,6 @@ function isSyncData(path: string, data: Uint8Array): boolean {
   const start = Buffer.from(data.subarray(0, 40)).toString("latin1");
   if (start.startsWith('{"round":"')) return nodeName(path) === "ready";
   return start === barrierMarker || /^-?\d{1,19}$|^[\da-f-]{36}$|^\{"endings":\[\{"round":/.test(start);
-}
-
-/** A proclamation starts with the term's fencing token: 16 hex digits and a line feed. */
-function isProclamation(data: Uint8Array): boolean {
-  return /^[\da-f]{16}\n/.test(Buffer.from(data.subarray(0, 17)).toString("latin1"));
 }
 
 function has(data: Uint8Array, text: string): boolean {

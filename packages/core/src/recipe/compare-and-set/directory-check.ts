@@ -7,13 +7,11 @@ import { NoAuthError, NoNodeError } from "../../errors/server-errors.ts";
 import { quorumRead } from "../../operations/quorum-read.ts";
 import type { Znode } from "../../operations/znode-types.ts";
 import { joinPath } from "../../znode/path.ts";
+import { proclamationHeaderBytes, tokenOfProclamation } from "../shared-layouts.ts";
 import { hasTemporaryData, isQueuePath, mayBeTemporary } from "./temporary-znodes.ts";
 
 /** How many children are read concurrently. */
 const batchSize = 100;
-
-/** A proclamation starts with its term's fencing token: 16 hexadecimal digits and a line feed. */
-const proclamationHeaderBytes = 17;
 
 /**
  * Rejects a value that would replace a leader's proclamation, which shows that the znode is an election's container.
@@ -22,11 +20,9 @@ const proclamationHeaderBytes = 17;
  */
 export function assertNotElection(path: string, node: Znode | undefined): void {
   if (node?.data == null || !mayHoldProclamation(node.stat)) return;
-  const header = String.fromCharCode(...node.data.subarray(0, proclamationHeaderBytes));
-  if (!/^[\da-f]{16}\n$/.test(header)) return;
   // The token is the czxid of a child that existed at the time of the write.
-  const token = BigInt(`0x${header.trim()}`);
-  if (token < node.stat.czxid || token > node.stat.mzxid) return;
+  const token = tokenOfProclamation(node.data);
+  if (token === undefined || token < node.stat.czxid || token > node.stat.mzxid) return;
   const message = `${path} is an election's container, which the servers delete with its value after its last child; move the value to a path of its own, such as ${path}-value`;
   throw new InvalidArgumentError(message, { op: "set", path });
 }

@@ -1,5 +1,5 @@
 import type { CachedNode } from "@quorate/core";
-import { nodeName, parentPath } from "@quorate/core/internal";
+import { nodeName, parentPath, tokenOfProclamation } from "@quorate/core/internal";
 import type { ZnodeTree } from "./layout.ts";
 
 // An empty directory does not show which recipe has used it. Unless the inspector has seen it in use, only its path or
@@ -8,7 +8,7 @@ import type { ZnodeTree } from "./layout.ts";
 export function looksLikeElection({ path, data, stat }: CachedNode): boolean {
   if (stat.ephemeralOwner !== 0n) return false;
   // The cache keeps the data of a proclamation, which starts with the term's fencing token.
-  if (stat.dataLength > 0) return /^[\da-f]{16}\n/.test(Buffer.from(data?.subarray(0, 17) ?? []).toString("latin1"));
+  if (stat.dataLength > 0) return tokenOfProclamation(data) !== undefined;
   return /\/(?:leader|election)$|\/(?:leader|election)s?\/[^/]+$/.test(path);
 }
 

@@ -9,19 +9,19 @@ import { InvalidArgumentError } from "../../../errors/client-errors.ts";
 import { NoAuthError } from "../../../errors/server-errors.ts";
 import { coreOf, type Session } from "../../../session/session.ts";
 import { sessionLocal } from "../../../session/session-local.ts";
-import { joinPath } from "../../../znode/path.ts";
-import { waitForDeletion } from "../../deletion-watch.ts";
-import { sortContenders } from "../contender-names.ts";
-import { listQueue } from "../shared-listing.ts";
-import type { Listing, Position, WaitQueue } from "../wait-queue.ts";
 import {
-  contendersOfAnyKind,
-  hasUuid,
   isIncompatible,
+  isProtectedName,
   kindsByMarker,
+  type RecipeKind,
   type SubdirectoryKind,
   subdirectoryKinds,
-} from "./kinds.ts";
+} from "../../../znode/contender-kinds.ts";
+import { joinPath } from "../../../znode/path.ts";
+import { waitForDeletion } from "../../deletion-watch.ts";
+import { contendersOfAnyKind, sortContenders } from "../contender-names.ts";
+import { listQueue } from "../shared-listing.ts";
+import type { Listing, Position, WaitQueue } from "../wait-queue.ts";
 
 /** A live znode of another kind of recipe. */
 interface Rival {
@@ -82,7 +82,7 @@ export function checkSubdirectories(session: Session, queue: WaitQueue, listing:
 export async function checkPathKind(
   session: Session,
   path: string,
-  own: SubdirectoryKind["kind"],
+  own: RecipeKind,
   signal?: AbortSignal,
 ): Promise<void> {
   const names = (await listIfReadable(session, path, signal)) ?? [];
@@ -139,7 +139,7 @@ async function findLiveZnode(
 ): Promise<Rival | undefined> {
   const directory = joinPath(path, subdirectory);
   const names = await listIfReadable(session, directory);
-  const [first] = sortContenders(names?.filter(hasUuid) ?? [], marker);
+  const [first] = sortContenders(names?.filter(isProtectedName) ?? [], marker);
   if (first !== undefined) return { kind, znode: joinPath(directory, first.name) };
   if (names === undefined || names.length > 0) unrelatedOf(session).add(directory);
   return undefined;
