@@ -48,7 +48,7 @@ export class Merge {
     const { draft } = this.#input;
     if (!isReference(next)) return place === "key" || Object.is(next, here.output) ? here : noPart;
     // Equal instances may be one object, such as a constant of the schema.
-    if (!isContainer(next) && isSame(next, here.output)) return here;
+    if (!isContainer(next) && isSame(here.output, next)) return here;
     const own = draft.partOf(next);
     if (own !== undefined) return own;
     const originals = draft.originalsOf(next);

@@ -32,7 +32,7 @@ export function partAt({ children }: Part, key: PropertyKey): Part {
 }
 
 export function isUnchanged({ isAssigned, output }: Part, next: unknown): boolean {
-  return !isAssigned && isSame(next, output);
+  return !isAssigned && isSame(output, next);
 }
 
 export function hasStrippedKeys({ stored, output }: Part): boolean {
