@@ -1,9 +1,10 @@
 import { AsyncLocalStorage } from "node:async_hooks";
+import { nestingStorage } from "../runtime/application-context.ts";
 import { noop } from "../runtime/noop.ts";
 import { sharedState } from "../runtime/realm.ts";
 
 /** Before Node.js 24, its first use slows every `await` of the process by under a microsecond. */
-const context = sharedState("running-jobs", () => new AsyncLocalStorage<readonly RunningJob[]>());
+const context = sharedState("running-jobs", () => nestingStorage(new AsyncLocalStorage<readonly RunningJob[]>()));
 
 /**
  * Work that counts as done when its code ends: the processing of a queue item, or a scheduled run. `client.drain()`
