@@ -104,11 +104,22 @@ describe.each<[string, (schema: z.ZodType<object>, fallback: object) => Promise<
     ["a key next to a required one", z.object({ name: z.string(), ttl: seconds.prefault(5) }), { name: "a" }],
     ["a section", z.object({ cache: z.object({ ttl: seconds }).prefault({ ttl: 5 }) }), {}],
     ["a list", z.object({ ttl: z.array(seconds).prefault([5]) }), {}],
+    ["a key with a limit", z.object({ ttl: z.number().max(9_000).pipe(seconds).prefault(5) }), {}],
   ])("is rejected if it is the schema's output for %s", async (_name, schema, input) => {
     await expect(read(schema, schema.parse(input))).rejects.toMatchObject({
       code: expect.stringMatching(/_INVALID$/),
       message: expect.stringMatching(/ttl.*converted again.*stored form/),
     });
+  });
+
+  const set = z.array(z.string()).transform((items) => new Set(items));
+
+  test.each<[string, z.ZodType, unknown, unknown]>([
+    ["lowercases it", z.string().toLowerCase().default("INFO"), "INFO", "info"],
+    ["converts it to another type", set.default([] as never), [], new Set()],
+    ["converts a key of it", z.object({ set }).default({ set: [] as never }), { set: [] }, { set: new Set() }],
+  ])("is accepted if it repeats the default of a schema that %s", async (_name, key, given, expected) => {
+    expect(await read(z.object({ key }), { key: given })).toEqual({ key: expected });
   });
 
   test("is accepted in the stored form, and as an output that the schema does not convert", async () => {
