@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import { copyOf, type DecodeResult, define, isRecord, type MaybePromise } from "@quorate/core/internal";
+import { copyOf, type DecodeResult, isRecord, type MaybePromise } from "@quorate/core/internal";
 import { hasKey, type KeyPattern, valueOfKey } from "./layers.ts";
 
 /** A znode that a tree leaves out, because it has never been readable. */
@@ -15,66 +15,61 @@ interface Validation {
   validate(input: unknown): MaybePromise<DecodeResult<unknown>>;
 }
 
-/** Two of each scalar type, because one may equal the schema's default. */
-const trialValues = ["1", "2", 1, 2, true, false, []];
+/** A default that is a random choice of two passes this many rounds in one of four billion cases. */
+const rounds = 16;
 
 /**
- * Finds an unreadable znode on which the schema's output depends, under whatever name. A Standard Schema does not list
- * its keys, so this validates the input again with trial values at the znodes' keys.
+ * Finds an unreadable znode that overrides a key on which the schema's output depends, under whatever name. A Standard
+ * Schema does not list its keys, so this validates the input again without the key. It never invents a value, because
+ * a schema may act on one, as by reading a file.
  */
-export async function findKeyInUse(
+export function findKeyInUse(
   keys: readonly UnreadableKey[],
   validation: Validation,
 ): Promise<UnreadableKey | undefined> {
-  for (const trial of trialValues) {
-    const found = await findWithTrial(keys, trial, validation);
-    if (found !== undefined) return found;
-  }
-  return undefined;
-}
-
-/** Bisects, so that any number of keys that the schema strips costs one validation. */
-async function findWithTrial(
-  keys: readonly UnreadableKey[],
-  trial: unknown,
-  validation: Validation,
-): Promise<UnreadableKey | undefined> {
-  const { input, output, validate } = validation;
-  const tried = copyOf(input);
-  for (const { key } of keys) setKey(tried, key, copyOf(trial));
-  const result = await validate(tried);
-  if (result.kind === "value" && !isOverridden(output, result.value, output)) return undefined;
-  if (keys.length > 1) {
-    const half = keys.length >> 1;
-    const found = await findWithTrial(keys.slice(0, half), trial, validation);
-    return found ?? findWithTrial(keys.slice(half), trial, validation);
-  }
-  const [only] = keys as [UnreadableKey];
-  // A schema also rejects a key that is unknown or optional, for which the output has nothing.
-  if (result.kind !== "value") return hasKey(input, only.key) ? only : undefined;
-  const repeated = await validate(copyOf(input));
-  return repeated.kind === "value" && isOverridden(output, result.value, repeated.value) ? only : undefined;
-}
-
-/**
- * Whether a part of `output` differs in `tried`. Added keys do not count.
- *
- * @param repeated another output for the same input. A part that differs there is generated, such as a random id.
- */
-function isOverridden(output: unknown, tried: unknown, repeated: unknown): boolean {
-  if (!isRecord(output))
-    return output !== undefined && !isDeepStrictEqual(output, tried) && isDeepStrictEqual(output, repeated);
-  return Object.keys(output).some((key) =>
-    isOverridden(output[key], valueOfKey(tried, key), valueOfKey(repeated, key)),
+  return bisect(
+    keys.filter(({ key }) => hasKey(validation.input, key)),
+    validation,
   );
 }
 
-/** Sets every spelling of the key. An array or an instance on the way is replaced as a whole. */
-function setKey(target: unknown, [level, ...rest]: KeyPattern, value: unknown): unknown {
-  if (level === undefined) return value;
-  const record = isRecord(target) ? target : {};
-  const names = Object.keys(record).filter((key) => level.matches(key));
-  for (const name of names.length > 0 ? names : [level.name])
-    define(record, name, setKey(valueOfKey(record, name), rest, value));
-  return record;
+/** Any number of keys that the schema strips is tested together. */
+async function bisect(keys: readonly UnreadableKey[], validation: Validation): Promise<UnreadableKey | undefined> {
+  if (keys.length === 0 || !(await dependsOn(keys, validation))) return undefined;
+  if (keys.length === 1) return keys[0];
+  const half = keys.length >> 1;
+  return (await bisect(keys.slice(0, half), validation)) ?? bisect(keys.slice(half), validation);
+}
+
+/** Whether a part of the output is the same in every round with the keys, and differs in every round without them. */
+async function dependsOn(keys: readonly UnreadableKey[], { input, output, validate }: Validation): Promise<boolean> {
+  const reduced = copyOf(input);
+  for (const { key } of keys) removeKey(reduced, key);
+  const isKept = (path: readonly string[], other: unknown): boolean =>
+    isDeepStrictEqual(path.reduce(valueOfKey, output), path.reduce(valueOfKey, other));
+  let paths = leafPaths(output);
+  for (let round = 0; round < rounds; round++) {
+    const without = await validate(copyOf(reduced));
+    if (without.kind !== "value") return true;
+    paths = paths.filter((path) => !isKept(path, without.value));
+    if (paths.length === 0) return false;
+    const repeated = await validate(copyOf(input));
+    paths = paths.filter((path) => repeated.kind === "value" && isKept(path, repeated.value));
+    if (paths.length === 0) return false;
+  }
+  return true;
+}
+
+function leafPaths(value: unknown): string[][] {
+  if (!isRecord(value)) return [[]];
+  return Object.keys(value).flatMap((key) => leafPaths(value[key]).map((path) => [key, ...path]));
+}
+
+/** Removes every spelling of the key. An array or an instance on the way is removed as a whole. */
+function removeKey(target: unknown, [level, ...rest]: KeyPattern): void {
+  if (level === undefined || !isRecord(target)) return;
+  for (const name of Object.keys(target).filter((key) => level.matches(key) && hasKey(target[key], rest))) {
+    if (rest.length > 0 && isRecord(target[name])) removeKey(target[name], rest);
+    else Reflect.deleteProperty(target, name);
+  }
 }

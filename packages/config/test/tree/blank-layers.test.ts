@@ -63,11 +63,11 @@ test.each([
   expect(tree.value).toEqual({ db });
 });
 
-test("an empty text znode overrides a string, but not an object of a lower layer or the default", async () => {
+test("an empty text znode overrides a string, but not an object or a list of a lower layer or the default", async () => {
   const client = await (await zookeeperForTest()).open();
   for (const path of ["/shared/db/host", "/shared/prefix"]) await client.create(path, "a", { parents: true });
-  for (const name of ["db", "pool", "prefix"]) await client.create(`/override/${name}`, "", { parents: true });
-  const options = { codec: "text", default: { pool: { size: "1" } } } as const;
+  for (const name of ["db", "pool", "prefix", "tags"]) await client.create(`/override/${name}`, "", { parents: true });
+  const options = { codec: "text", default: { pool: { size: "1" }, tags: ["a"] } } as const;
   await using tree = await ConfigTree.open(client, ["/shared", "/override"], options);
-  expect(tree.value).toEqual({ db: { host: "a" }, pool: { size: "1" }, prefix: "" });
+  expect(tree.value).toEqual({ db: { host: "a" }, pool: { size: "1" }, prefix: "", tags: ["a"] });
 });

@@ -70,8 +70,7 @@ const renamed = (port: z.ZodType) => z.object({ port }).transform((stored) => ({
 test.for([
   ["the lower layer", { default: { port: 1 }, schema: renamed(z.number()) }],
   ["the lower layer, under any type", { default: { port: 1 }, schema: renamed(z.unknown()) }],
-  ["the schema's default", { schema: renamed(z.number().default(1)) }],
-  ["a value that equals the schema's default", { default: { port: 1 }, schema: renamed(z.number().default(1)) }],
+  ["a value that has another default in the schema", { default: { port: 1 }, schema: renamed(z.number().default(3)) }],
 ] as const)("ConfigTree.open() rejects if the schema renames an unreadable override of %s", async ([, options]) => {
   for (const name of ["other", "port", "token"]) await writer.create(`/app/${name}`, "2", { acl: creatorAcl });
   await expect(ConfigTree.open(reader, roots, options)).rejects.toMatchObject({ code: "NO_AUTH", path: "/app/port" });
@@ -83,6 +82,7 @@ test.for([
   ["makes it optional", z.object({ token: z.number().optional() })],
   ["rejects unknown keys", z.strictObject({ db: z.unknown() })],
   ["keeps unknown keys", z.looseObject({})],
+  ["lists the keys", z.looseObject({}).transform((fields) => ({ names: Object.keys(fields) }))],
 ] as const)("ConfigTree leaves out an unreadable key that no other layer has if the schema %s", async ([, schema]) => {
   await writer.create("/app/token", "2", { acl: creatorAcl });
   await using tree = await ConfigTree.open(reader, roots, { schema });
@@ -96,4 +96,21 @@ test("ConfigTree is stale while an unreadable znode overrides a key that the sch
   await writer.delete("/app/port");
   await eventually(() => !tree.stale);
   expect(tree.value).toEqual({ listenOn: 1 });
+});
+
+test("ConfigTree validates only the stored value if no other layer has the unreadable keys", async () => {
+  for (const name of ["certFile", "token"]) await writer.create(`/app/${name}`, "2", { acl: creatorAcl });
+  const inputs = new Set<string>();
+  const schema = z.unknown().refine((input) => inputs.add(JSON.stringify(input)));
+  await using tree = await ConfigTree.open(reader, roots, { schema });
+  expect([...inputs]).toEqual([JSON.stringify(tree.value)]);
+});
+
+test.for([0, 1, 2])("ConfigTree leaves out a stripped key if another default varies (case %i)", async (start) => {
+  await writer.create("/global/token", "1");
+  await writer.create("/app/token", "2", { acl: creatorAcl });
+  let calls = start;
+  const schema = z.object({ replica: z.number().default(() => Number(calls++ % 3 === 0)) });
+  await using tree = await ConfigTree.open(reader, roots, { schema });
+  expect(tree.stale).toBe(false);
 });
