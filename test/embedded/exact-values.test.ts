@@ -41,16 +41,18 @@ describe.for(["json", "yaml"] as const)("an integer beyond 2^53 in %s", (codec) 
       schema: schema as z.ZodType<Fields, Fields>,
     });
     await config.update((draft) => void (draft["n"] = 1));
-    await config.edit((draft) => void (draft["ids"] = [id + 2n, 10 ** 18]));
-    expect((await stored()).match(/\d+/g)).toEqual([`${id}`, "1", `${id + 2n}`, `${10n ** 18n}`]);
+    await config.edit((draft) => void (draft["ids"] = [draft["id"], 10 ** 18]));
+    expect((await stored()).match(/\d+/g)).toEqual([`${id}`, "1", `${id}`, `${10n ** 18n}`]);
     await config.set({ ...config.value, n: 2 });
-    expect((await stored()).match(/\d+/g)).toEqual([`${id}`, "2", `${id + 2n}`, `${10n ** 18n}`]);
+    expect((await stored()).match(/\d+/g)).toEqual([`${id}`, "2", `${id}`, `${10n ** 18n}`]);
   });
 
   test.for<[string, z.ZodType, unknown]>([
     ["z.unknown()", z.unknown(), 1.7e18],
     ["z.any() and a random default", z.object({ n: z.any(), r: z.number().default(Math.random) }), undefined],
     ["z.bigint()", z.bigint(), 1_700_000_000_000_000_000n],
+    ["a union of bigint and number", z.union([z.bigint(), z.number()]), 1_700_000_000_000_000_000n],
+    ["a union that also has string", z.union([z.string(), z.number(), z.bigint()]), 1_700_000_000_000_000_000n],
   ])("keeps its type beside an id, under %s", async ([, part, expected]) => {
     const at = expected === undefined ? '{"n": 1700000000000000000}' : 1.7e18;
     await client.create("/app", `{"id": ${2 ** 60}, "at": ${at}, "rest": {"a": ${2 ** 60}, "b": ${id}}}`);
@@ -86,6 +88,35 @@ describe.for(["json", "yaml"] as const)("an integer beyond 2^53 in %s", (codec) 
     await expect(opening).rejects.toMatchObject({ code: "CONFIG_INVALID", issues: [{ path: ["id"] }] });
   });
 
+  test.for(["edit", "update"] as const)("%s() stores the neighbour of an id that a number prints", async (method) => {
+    await client.create("/app", '{"id": 1700000000000000300}');
+    const schema = z.object({ id: z.coerce.bigint() });
+    await using config = await ConfigWatcher.open(client, "/app", { codec, schema });
+    await config[method]((draft) => void (draft.id = 1700000000000000301n));
+    expect(await stored()).toBe('{"id": 1700000000000000301}');
+  });
+
+  test.for([1700000000000000297n, 9007199254740990n])("update() increments %o without a gap", async (start) => {
+    await client.create("/app", `{"id": ${start}}`);
+    const schema = z.object({ id: z.coerce.bigint() });
+    await using config = await ConfigWatcher.open(client, "/app", { codec, schema });
+    for (let count = 0; count < 6; count++) await config.update((draft) => void (draft.id += 1n));
+    expect(await stored()).toBe(`{"id": ${start + 6n}}`);
+  });
+
+  test("update() does not ignore a bigint that rounds to the number in an open part", async () => {
+    await client.create("/app", '{"id": 1700000000000000300}');
+    await using config = await ConfigWatcher.open(client, "/app", { codec, schema: z.object({ id: z.unknown() }) });
+    await expect(config.update((draft) => void (draft.id = 1700000000000000301n))).rejects.toThrow("id: is a bigint");
+  });
+
+  test("edit() stores a bigint in a missing znode if the schema reads it back", async () => {
+    const schema = z.object({ id: z.coerce.bigint(), max: z.coerce.bigint() });
+    await using config = await ConfigWatcher.open(client, "/app", { codec, schema, default: { id: 1, max: 10n } });
+    await config.edit((draft) => void (draft.id = 2n));
+    expect(config.value).toEqual({ id: 2n, max: 10n });
+  });
+
   test("makes set() reject its rounded number", async () => {
     await client.create("/app", `{"id": ${id}}`);
     await using config = await ConfigWatcher.open(client, "/app", { codec, schema: z.object({ id: z.number() }) });
@@ -96,14 +127,15 @@ describe.for(["json", "yaml"] as const)("an integer beyond 2^53 in %s", (codec) 
 
 test("a shared value, a queue item and a payload keep the digits of a bigint", async () => {
   const value = { id, text: "bigint0:1" };
-  const shared = new SharedValue<Fields>(client, "/app");
+  const schema = z.object({ id: z.coerce.bigint(), text: z.string(), n: z.number().optional() });
+  const shared = new SharedValue(client, "/app", { schema });
   await shared.set(value);
-  await shared.update((draft) => void (draft["n"] = 1));
+  await shared.update((draft) => void (draft.n = 1));
   expect((await stored()).replaceAll(" ", "")).toBe(`{"id":${id},"text":"bigint0:1","n":1}`);
-  const queue = new Queue(client, "/queue");
+  const queue = new Queue(client, "/queue", { schema });
   await queue.put(value);
   expect((await queue.take()).value).toEqual(value);
-  await using registration = await new ServiceRegistry(client).register({ ...instance, payload: value });
+  await using registration = await new ServiceRegistry(client, { schema }).register({ ...instance, payload: value });
   expect(registration.instance.payload).toEqual(value);
   expect(Buffer.from((await client.get(registration.instance.path)).data ?? []).toString()).toContain(`"id":${id}`);
 });
@@ -176,17 +208,18 @@ describe.for<[string, (value: unknown, options: Options) => Promise<unknown>]>([
       [new ArrayBuffer(1), "is of type ArrayBuffer"],
       [5n, "is a bigint"],
       [1234567890123456800n, "is a bigint"],
+      [id, "is a bigint"],
     ])("rejects a nested %o, and names its path", async ([part, reason]) => {
       await expect(write({ list: [{ part }] }, options)).rejects.toThrow(`list.0.part: ${reason}`);
     });
 
-    test.for([id, 1.7e18, 2 ** 60])("delivers %o unchanged", async (part) => {
+    test.for([1.7e18, 2 ** 60])("delivers %o unchanged", async (part) => {
       expect(await write({ list: [{ part }] }, options)).toEqual({ list: [{ part }] });
     });
   });
 
-  test("rejects a bigint that the schema would round", async () => {
-    await expect(write({ list: [{ part: id }] }, around(z.number()))).rejects.toThrow("list.0.part: is a bigint");
+  test.for([5n, id])("rejects %o if the schema reads a number", async (part) => {
+    await expect(write({ list: [{ part }] }, around(z.coerce.number()))).rejects.toThrow("list.0.part: is a bigint");
   });
 
   const bytes = z.union([
@@ -196,7 +229,8 @@ describe.for<[string, (value: unknown, options: Options) => Promise<unknown>]>([
 
   test.for<[unknown, unknown, z.ZodType]>([
     [5n, 5n, z.coerce.bigint()],
-    [5n, 5, z.coerce.number()],
+    [5n, 5, z.union([z.bigint(), z.number()])],
+    [1234567890123456800n, 1234567890123456800n, z.union([z.bigint(), z.number()])],
     [1234567890123456800n, 1234567890123456800n, z.coerce.bigint()],
     [1234567890123456800n, "1234567890123456800", z.coerce.string()],
     [Buffer.from("PDF"), Buffer.from("PDF"), bytes],
@@ -242,6 +276,12 @@ test("set() rejects a Map that the schema would rebuild from its empty form", as
   const map = z.record(z.string(), z.number()).transform((fields) => new Map(Object.entries(fields)));
   const shared = new SharedValue(client, "/app", { schema: z.object({ map }) });
   await expect(shared.set({ map: new Map([["a", 1]]) as never })).rejects.toThrow("map: is a Map or a Set");
+});
+
+test("set() accepts bytes that the schema rebuilds under another key", async () => {
+  const schema = z.object({ file: z.any() }).transform(({ file }) => ({ body: Buffer.from(file) }));
+  const { value } = await new SharedValue(client, "/app", { schema }).set({ file: Buffer.from("PDF") });
+  expect(value).toEqual({ body: Buffer.from("PDF") });
 });
 
 test("set() accepts Infinity if the schema reads null as Infinity", async () => {

@@ -1,5 +1,14 @@
 /** Corrects a schema's valid result, so that an integer beyond 2^53 arrives as it was stored. */
-import { type Attempt, differences, fieldsOf, nearest, type Probes, scalarsIn, withNumbers } from "./integer-probes.ts";
+import {
+  type Attempt,
+  boxed,
+  differences,
+  fieldsOf,
+  nearest,
+  type Probes,
+  scalarsIn,
+  withNumbers,
+} from "./integer-probes.ts";
 import { type Leaf, replaced, valueAt } from "./leaves.ts";
 import { isRounded } from "./long-integers.ts";
 
@@ -46,8 +55,8 @@ function misspelledIn(output: unknown, input: unknown, rounded: readonly Leaf<bi
 const maxProbes = 32;
 
 /**
- * Passes a number again wherever the output then has the same digits. So a part that the schema leaves open, as
- * `z.unknown()` does, is read as without a schema.
+ * Passes a number again for a part that the schema leaves open, as `z.unknown()` does, so that it is read as without a
+ * schema. A union that names bigint is not open.
  *
  * @param numbers the stored numbers that the schema has received as bigints
  */
@@ -62,14 +71,17 @@ export function* restoreNumbers<Value>(numbers: readonly Leaf<number>[], result:
   // A default such as a random id differs in every run.
   const again = yield result.input;
   const unstable = new Set(again.issues === undefined ? differences(result.value, again.value) : []);
-  let best = result;
+  const isUnchanged = (next: Attempt<Value>): boolean =>
+    next.issues === undefined && differences(result.value, next.value).every((path) => unstable.has(path));
+  let best: Attempt<Value> = result;
+  let { input } = result;
   const groups = [fieldsOf(suspects, Infinity)];
   for (const [index, fields] of groups.entries()) {
     if (index === maxProbes) break;
-    const next = yield withNumbers(best.input, fields.flat());
+    const restored = withNumbers(input, fields.flat());
+    const next: Attempt<Value> = yield restored;
     const half = fields.length >> 1;
-    if (next.issues === undefined && differences(result.value, next.value).every((path) => unstable.has(path)))
-      best = next;
+    if (isUnchanged(next) && isUnchanged(yield replaced(input, fields.flat(), boxed))) [best, input] = [next, restored];
     else if (half > 0) groups.push(fields.slice(0, half), fields.slice(half));
   }
   return best;

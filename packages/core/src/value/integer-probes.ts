@@ -33,6 +33,11 @@ export function nearest({ value }: Leaf<bigint>): bigint {
   return Number.isFinite(Number(value)) ? BigInt(Number(value)) : value;
 }
 
+/** A `BigInt` object has the integer's digits, but no type that a schema names. Only an open part delivers it unchanged. */
+export function boxed({ value }: Leaf<bigint | number>): object {
+  return Object(BigInt(String(value))) as object;
+}
+
 /** The paths at which two outputs differ. A number equals a bigint that prints the same digits. */
 export function differences(one: unknown, other: unknown, path = "", seen: Set<unknown> = new Set()): string[] {
   if (isNumeric(one) && isNumeric(other)) return String(one) === String(other) ? [] : [path];
@@ -47,9 +52,14 @@ export function differences(one: unknown, other: unknown, path = "", seen: Set<u
 
 /** The strings, numbers and bigints of an output, also those in its collections and instances. */
 export function scalarsIn(output: unknown): Set<unknown> {
+  return new Set(partsIn(output).filter((part) => !isReference(part)));
+}
+
+/** An output and everything in it. */
+export function partsIn(output: unknown): unknown[] {
   const parts = new Set([output]);
   for (const part of parts) for (const item of Object.values(contentOf(part) ?? [])) parts.add(item);
-  return new Set([...parts].filter((part) => !isReference(part)));
+  return [...parts];
 }
 
 /** Undefined for a value whose content is not in keys or entries, such as a date. */
@@ -60,4 +70,5 @@ function contentOf(value: unknown): object | undefined {
   return types.isDate(value) || Object.keys(value).length === 0 ? undefined : value;
 }
 
-const isNumeric = (value: unknown): boolean => typeof value === "number" || typeof value === "bigint";
+const isNumeric = (value: unknown): boolean =>
+  typeof value === "number" || typeof value === "bigint" || types.isBigIntObject(value);

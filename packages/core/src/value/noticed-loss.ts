@@ -2,9 +2,10 @@
 import { isDeepStrictEqual, types } from "node:util";
 import { chain, type MaybePromise } from "../async/promises.ts";
 import { isSameBytes } from "./bytes.ts";
-import { scalarsIn } from "./integer-probes.ts";
+import { boxed, fieldsOf, partsIn, scalarsIn } from "./integer-probes.ts";
 import type { Invalid } from "./issues.ts";
-import { replaced, valueAt } from "./leaves.ts";
+import { type Leaf, replaced, valueAt } from "./leaves.ts";
+import { isRounded } from "./long-integers.ts";
 import { isCollection, type Loss } from "./losses.ts";
 
 type Reading = { readonly kind: "value"; readonly value: unknown } | { readonly kind: "missing" } | Invalid;
@@ -26,20 +27,26 @@ export function noticedLoss(losses: readonly Loss[], result: Reading, read: Read
       result.issues.some((issue) => path.every((key, index) => key === issue.path[index])),
     );
   }
-  return chain(
+  const bigints = losses.filter(isBigintLoss);
+  const lost = chain(
     firstNotRebuilt(parts, result.value, read),
-    (loss) => loss ?? firstReadAsNumber(losses.filter(isBigintLoss), result.value, read),
+    (loss) => loss ?? firstReadAsNumber(bigints, result.value, read),
   );
+  return chain(lost, (loss) => loss ?? firstLeftOpen(bigints, result.value, read));
 }
 
-export function isBigintLoss({ value }: Loss): boolean {
-  return typeof value === "bigint";
+type BigintLoss = Loss & Leaf<bigint>;
+
+export function isBigintLoss(loss: Loss): loss is BigintLoss {
+  return typeof loss.value === "bigint";
 }
 
-/** A schema may derive a key from others, or turn null back into Infinity. */
+/** A schema may derive a key from others, rebuild bytes under any key, or turn null back into Infinity. */
 function firstNotRebuilt(losses: readonly Loss[], output: unknown, read: Read): MaybePromise<Loss | undefined> {
   const isRestored = ({ path, value }: Loss): boolean =>
-    (path.length === 0 || isComparable(value)) && isEqual(valueAt(output, path), value);
+    types.isUint8Array(value)
+      ? partsIn(output).some((part) => isEqual(part, value))
+      : (path.length === 0 || isComparable(value)) && isEqual(valueAt(output, path), value);
   const open = losses.filter((loss) => !isRestored(loss));
   if (open.length === 0) return undefined;
   // A key that the schema derives does not depend on what is stored under it.
@@ -54,7 +61,7 @@ function firstNotRebuilt(losses: readonly Loss[], output: unknown, read: Read): 
   );
 }
 
-/** A schema may convert a small bigint to a number on purpose, as `z.coerce.number()` does. */
+/** A union of bigint and number delivers a small bigint as a number, and every other one as a bigint. */
 function firstReadAsNumber(bigints: readonly Loss[], output: unknown, read: Read): MaybePromise<Loss | undefined> {
   const isSmall = ({ value }: Loss): boolean => Number.isSafeInteger(Number(value));
   let delivered: Set<unknown> | undefined;
@@ -69,8 +76,32 @@ function firstReadAsNumber(bigints: readonly Loss[], output: unknown, read: Read
   if (long !== undefined || numbers.length === 0) return long;
   return chain(
     read((written) => replaced(written, numbers, ({ value }) => value)),
-    (probed) => numbers.find(({ path }) => typeof partOf(probed, path) === "bigint"),
+    (probed) => numbers.find(({ path }) => typeof partOf(probed, path) !== "bigint"),
   );
+}
+
+/**
+ * In a part that the schema leaves open, a few ids would arrive as numbers. All are rejected, so that a test with any id
+ * shows the problem.
+ */
+function firstLeftOpen(bigints: readonly BigintLoss[], output: unknown, read: Read): MaybePromise<Loss | undefined> {
+  const isConverted = ({ path, value }: BigintLoss): boolean => {
+    const part = valueAt(output, path);
+    return typeof part === "string" || (part === value && !isRounded(value));
+  };
+  const probe = (field: readonly BigintLoss[]): MaybePromise<Loss | undefined> =>
+    chain(
+      read((written) => replaced(written, field, boxed)),
+      (probed) => {
+        const boxes = partsIn(partOf(probed, [])).filter((part) => types.isBigIntObject(part));
+        const delivered = new Set(boxes.map(String));
+        return field.find(({ value }) => delivered.has(String(value)));
+      },
+    );
+  let found: MaybePromise<Loss | undefined>;
+  for (const field of fieldsOf(bigints.filter((loss) => !isConverted(loss))))
+    found = chain(found, (loss) => loss ?? probe(field));
+  return found;
 }
 
 function partOf(result: Reading, path: readonly PropertyKey[]): unknown {
