@@ -174,6 +174,11 @@ describe("compareAndSet() with a schema that strips stored keys", () => {
     ["a scalar that falls back to null", z.number().nullable().catch(null), "auto"],
     ["a list that falls back to an empty one", z.array(z.number()).catch([]), [1, "auto"]],
     ["a filtered list", filtered, ["a", "new"]],
+    ["a string that falls back to a list", z.array(z.string()).catch([]), "all"],
+    ["a boolean that falls back to an object", sized.catch({ size: 1 }), true],
+    ["a number that falls back to a string", z.string().catch("a"), 5],
+    ["a null that falls back to a number", z.number().catch(3), null],
+    ["a string that falls back to a date", z.coerce.date().catch(new Date(0)), "never"],
   ])("keeps %s", async (_, part, data) => {
     const shared = new SharedValue(client, await store({ part: data, n: 1 }), {
       schema: z.object({ part, n: z.number() }),
@@ -209,6 +214,23 @@ describe("compareAndSet() with a schema that strips stored keys", () => {
     const shared = new SharedValue(client, await store({ part: data }), { schema: z.object({ part }) });
     await shared.compareAndSet(await shared.get(), { part: next });
     expect(await storedAt(shared.path)).toEqual({ part: next });
+  });
+
+  const sorted = z
+    .array(sized.extend({ weight: z.number().default(1) }))
+    .transform((all) => all.toSorted((a, b) => a.size - b.size));
+  const items = [1, 2, 3].map((size) => ({ size, weight: 1 }));
+  const coerced = z.object({ on: z.coerce.boolean(), at: z.coerce.date(), n: z.number() });
+  const at = new Date("2027-01-01");
+
+  test.each<[string, z.ZodType, unknown, unknown]>([
+    ["a sorted list whose items have a default", sorted, [{ size: 2 }, { size: 1 }], items],
+    ["an object with coerced values", coerced, { on: 1, at: "2027-01-01", n: 1 }, { on: true, at, n: 2 }],
+    ["a list that the schema joins", z.array(z.string()).transform((all) => all.join(";")), ["a", "b"], ["c"]],
+  ])("accepts a change of %s, which hides no data", async (_, part, data, next) => {
+    const shared = new SharedValue(client, await store({ part: data }), { schema: z.object({ part }) });
+    await shared.compareAndSet(await shared.get(), { part: next });
+    expect(await storedAt(shared.path)).toEqual(JSON.parse(JSON.stringify({ part: next })));
   });
 
   test("replaces them if the value has them", async () => {

@@ -131,13 +131,61 @@ describe.each([
   });
 });
 
-test("update() rejects a spread that takes a default URL with a password to another index", async () => {
-  const url = z
-    .string()
-    .default("pg://u:hunter2@a/db")
-    .transform((text) => new URL(text));
-  const change: Change = (d) => d.slice(1).map((item: object) => ({ ...item }));
-  await expect(after(z.array(z.object({ url })), [{ url: "pg://c/db" }, {}], change)).rejects.toThrow("edit()");
+test.each(["pg://u:hunter2@a/db", "https://a/hunter2"])(
+  "update() does not store the default URL %s of a spread that has moved",
+  async (secret) => {
+    const url = z
+      .string()
+      .default(secret)
+      .transform((text) => new URL(text));
+    const change: Change = (d) => d.slice(1).map((item: object) => ({ ...item }));
+    expect(await after(z.array(z.object({ url })), [{ url: "pg://c/db" }, {}], change)).toEqual([{}]);
+  },
+);
+
+test("update() rejects a copy with a changed list of resolved strings", async () => {
+  const stored = [{ dsns: ["pg://c/db"] }, { dsns: ["pg://u:PASSWORD@a/db"] }];
+  const change: Change = (d) =>
+    d.slice(1).map(({ dsns }: { dsns: string[] }) => ({ dsns: dsns.map((dsn) => dsn.replace("@a", "@b")) }));
+  const schema = z.array(z.object({ dsns: z.array(resolved) }));
+  await expect(after(schema, stored, change)).rejects.toThrow(/edit\(\).*secret/s);
+});
+
+test("update() rejects a changed copy of a resolved string that replaces a section without a placeholder", async () => {
+  const schema = z.record(z.string(), z.object({ dsn: resolved }));
+  const stored = { a: { dsn: "pg://c/db" }, b: { dsn: "pg://u:PASSWORD@a/db" } };
+  await expect(after(schema, stored, (d) => ({ a: moved(d.b) }))).rejects.toThrow(/edit\(\).*secret/s);
+});
+
+test.each<[string, z.ZodType, unknown]>([
+  ["coerces a number", z.coerce.string(), 5],
+  ["removes a trailing slash", z.string().transform((text) => text.replace(/\/$/, "")), "http://a/"],
+  ["replaces an unknown value with a fallback", z.enum(["off", "on"]).catch("off"), "shadow"],
+])("update() accepts a new item if the schema %s in another item", async (_, key, value) => {
+  const result = await after(z.array(z.object({ key })), [{ key: value }], (d) => void d.push({ key: "on" }));
+  expect(result).toEqual([{ key: value }, { key: "on" }]);
+});
+
+describe.each<[string, object]>([
+  ["a list that extends a default list", { host: "b", roles: ["user", "admin"] }],
+  ["a required string that is the default of another key", { host: "localhost" }],
+])("with a new item that has %s", (_kind, item) => {
+  const schema = z.object({
+    db: z.object({ host: z.string().default("localhost") }),
+    users: z.array(z.object({ host: z.string(), roles: z.array(z.string()).default(["user"]) })),
+  });
+  const push: Change = (d) => void d.users.push(item);
+
+  test("update() stores the item if the document has that string already", async () => {
+    const users = [{ host: "a" }, { host: "localhost", roles: ["user"] }];
+    expect(await after(schema, { db: {}, users }, push)).toEqual({ db: {}, users: [...users, item] });
+  });
+
+  test("update() rejects if only the schema has that string, and names the default as the cause", async () => {
+    await expect(after(schema, { db: {}, users: [{ host: "a" }] }, push)).rejects.toThrow(
+      /edit\(\).*users.*has a string that equals a default/s,
+    );
+  });
 });
 
 test("update() accepts a new item if the schema only trims and lowercases the strings of the others", async () => {

@@ -117,9 +117,9 @@ export class Merge {
     const isDisplaced = source !== here && source.stored === undefined && here.output !== undefined;
     if (!isDisplaced && isUnchanged(source, next)) return source.stored;
     const { strings } = this.#input;
-    if (strings?.omits(source, next, key, isCopy) === true) return undefined;
     const keyPath = [...path, key];
-    if (isCopy) strings?.assertCopyable(source, next, keyPath);
+    if (strings?.omits(source, next, keyPath, isCopy) === true) return undefined;
+    if (isCopy) strings?.noteCopied(next, keyPath);
     return this.#write(source, next, keyPath);
   }
 

@@ -1,6 +1,7 @@
 import type { DecodeResult, Invalid } from "@quorate/core/internal";
 import { UnknownFormError } from "../errors.ts";
 import type { Draft } from "./draft.ts";
+import type { Read } from "./fallbacks.ts";
 import type { Normalize } from "./leaves.ts";
 import { Merge } from "./merge.ts";
 import { isGenerated, misreadPaths } from "./read-back.ts";
@@ -11,8 +12,8 @@ import { assertKeepsStrippedKeys } from "./stripped-keys.ts";
 export interface Target {
   /** Undefined if `read()` encodes the document. */
   readonly normalize: Normalize | undefined;
-  /** The schema's output for a document, which it must not mutate. Undefined without a schema. */
-  readonly read: ((document: unknown) => Promise<DecodeResult<unknown>>) | undefined;
+  /** Undefined without a schema. */
+  readonly read: Read | undefined;
 }
 
 /**
@@ -30,19 +31,25 @@ export async function mergedDocument(
   if (read === undefined)
     return { kind: "value", value: new Merge({ draft, next, normalize, strings: undefined }).document };
 
-  const merge = new Merge({ draft, next, normalize, strings: new SchemaStrings(draft.root) });
-  assertKeepsStrippedKeys(draft, merge);
-  const result = await read(merge.document);
-  if (result.kind === "invalid") return result;
+  const strings = new SchemaStrings(draft.root);
+  for (;;) {
+    const merge = new Merge({ draft, next, normalize, strings });
+    await strings.assertCopiesHaveNoSecret(read);
+    assertKeepsStrippedKeys(draft, merge);
+    const result = await read(merge.document);
+    if (result.kind === "invalid") {
+      if (strings.requireOmitted(result.issues.map(({ path }) => path))) continue;
+      return result;
+    }
 
-  const forms = { wanted: next, written: merge.document, read: outputOf(result) };
-  const misread = misreadPaths(draft.root, forms);
-  if (misread.length > 0) {
-    const readAgain = outputOf(await read(merge.document));
-    const path = misread.find((each) => !isGenerated(each, forms, readAgain));
-    if (path !== undefined) throw new UnknownFormError("would have another value after the schema", path);
+    const forms = { wanted: next, written: merge.document, read: outputOf(result) };
+    const differences = misreadPaths(draft.root, forms);
+    const readAgain = differences.length > 0 ? outputOf(await read(merge.document)) : undefined;
+    const misread = differences.filter((path) => !isGenerated(path, forms, readAgain));
+    if (misread.length === 0) return { kind: "value", value: merge.document };
+    if (!strings.requireOmitted(misread))
+      throw new UnknownFormError("would have another value after the schema", misread[0] ?? []);
   }
-  return { kind: "value", value: merge.document };
 }
 
 function outputOf(result: DecodeResult<unknown>): unknown {

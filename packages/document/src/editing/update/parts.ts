@@ -1,4 +1,5 @@
 import { isRecord, isReference } from "@quorate/core/internal";
+import type { Path } from "../editor.ts";
 import { isSame } from "../same.ts";
 
 /** The stored value, the schema's output and the draft at one path, before the callback has run. */
@@ -58,4 +59,11 @@ export function isContainer(value: unknown): value is object {
 
 export function childOf(value: unknown, key: string): unknown {
   return isReference(value) && Object.hasOwn(value, key) ? Reflect.get(value, key) : undefined;
+}
+
+export function pathOf(part: Part): Path {
+  const { parent } = part;
+  if (parent === undefined) return [];
+  const [key = ""] = [...parent.children].find(([, child]) => child === part) ?? [];
+  return [...pathOf(parent), Array.isArray(parent.output) ? Number(key) : key];
 }

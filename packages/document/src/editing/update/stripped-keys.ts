@@ -4,11 +4,10 @@
  *
  * @module
  */
-import type { Path } from "../editor.ts";
 import { UnknownFormError } from "../errors.ts";
 import type { Draft } from "./draft.ts";
 import type { Merge } from "./merge.ts";
-import { hasStrippedKeys, isContainer, type Part } from "./parts.ts";
+import { hasStrippedKeys, isContainer, pathOf } from "./parts.ts";
 
 /**
  * Also rejects such an object in two places, because a stripped key may be a token or an id.
@@ -40,11 +39,4 @@ function placesIn(document: unknown, continued: Merge["continued"]): Map<unknown
   };
   visit(document);
   return places;
-}
-
-function pathOf(part: Part): Path {
-  const { parent } = part;
-  if (parent === undefined) return [];
-  const [key = ""] = [...parent.children].find(([, child]) => child === part) ?? [];
-  return [...pathOf(parent), Array.isArray(parent.output) ? Number(key) : key];
 }
