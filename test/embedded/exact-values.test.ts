@@ -278,6 +278,16 @@ test("set() rejects a Map that the schema would rebuild from its empty form", as
   await expect(shared.set({ map: new Map([["a", 1]]) as never })).rejects.toThrow("map: is a Map or a Set");
 });
 
+test.for([5n, id])("set() rejects %o if the schema reads a number under another key", async (given) => {
+  const schema = z.object({ id: z.coerce.number() }).transform((fields) => ({ key: fields.id }));
+  await expect(new SharedValue(client, "/app", { schema }).set({ id: given })).rejects.toThrow("id: is a bigint");
+});
+
+test("set() accepts a stripped bigint that equals the number of another key", async () => {
+  const shared = new SharedValue(client, "/app", { schema: z.object({ size: z.number() }) });
+  expect((await shared.set({ size: 5, id: 5n } as never)).value).toEqual({ size: 5 });
+});
+
 test("set() accepts bytes that the schema rebuilds under another key", async () => {
   const schema = z.object({ file: z.any() }).transform(({ file }) => ({ body: Buffer.from(file) }));
   const { value } = await new SharedValue(client, "/app", { schema }).set({ file: Buffer.from("PDF") });

@@ -64,10 +64,10 @@ function firstNotRebuilt(losses: readonly Loss[], output: unknown, read: Read): 
 /** A union of bigint and number delivers a small bigint as a number, and every other one as a bigint. */
 function firstReadAsNumber(bigints: readonly Loss[], output: unknown, read: Read): MaybePromise<Loss | undefined> {
   const isSmall = ({ value }: Loss): boolean => Number.isSafeInteger(Number(value));
+  const isInPlace = ({ path }: Loss): boolean => valueAt(output, path) !== undefined;
   let delivered: Set<unknown> | undefined;
   const numbers = bigints.filter((loss) => {
-    const part = valueAt(output, loss.path);
-    if (part !== undefined || isSmall(loss)) return part === Number(loss.value);
+    if (isInPlace(loss)) return valueAt(output, loss.path) === Number(loss.value);
     // The schema may have renamed the key.
     delivered ??= scalarsIn(output);
     return delivered.has(Number(loss.value));
@@ -76,7 +76,25 @@ function firstReadAsNumber(bigints: readonly Loss[], output: unknown, read: Read
   if (long !== undefined || numbers.length === 0) return long;
   return chain(
     read((written) => replaced(written, numbers, ({ value }) => value)),
-    (probed) => numbers.find(({ path }) => typeof partOf(probed, path) !== "bigint"),
+    (probed) => {
+      const kept = scalarsIn(partOf(probed, []));
+      const lost = numbers.filter((loss) =>
+        isInPlace(loss) ? typeof partOf(probed, loss.path) !== "bigint" : !kept.has(loss.value),
+      );
+      return lost.find(isInPlace) ?? firstRenamed(lost, read);
+    },
+  );
+}
+
+/** If a number is still delivered without its key, the schema strips that key, and another one has the same number. */
+function firstRenamed(numbers: readonly Loss[], read: Read): MaybePromise<Loss | undefined> {
+  if (numbers.length === 0) return undefined;
+  return chain(
+    read((written) => replaced(written, numbers, () => undefined)),
+    (probed) => {
+      const delivered = scalarsIn(partOf(probed, []));
+      return numbers.find(({ value }) => !delivered.has(Number(value)));
+    },
   );
 }
 
