@@ -41,10 +41,10 @@ describe.for(["json", "yaml"] as const)("an integer beyond 2^53 in %s", (codec) 
       schema: schema as z.ZodType<Fields, Fields>,
     });
     await config.update((draft) => void (draft["n"] = 1));
-    await config.edit((draft) => void (draft["ids"] = [draft["id"], 10 ** 18]));
-    expect((await stored()).match(/\d+/g)).toEqual([`${id}`, "1", `${id}`, `${10n ** 18n}`]);
+    await config.edit((draft) => void (draft["ids"] = [id + 2n, 10 ** 18]));
+    expect((await stored()).match(/\d+/g)).toEqual([`${id}`, "1", `${id + 2n}`, `${10n ** 18n}`]);
     await config.set({ ...config.value, n: 2 });
-    expect((await stored()).match(/\d+/g)).toEqual([`${id}`, "2", `${id}`, `${10n ** 18n}`]);
+    expect((await stored()).match(/\d+/g)).toEqual([`${id}`, "2", `${id + 2n}`, `${10n ** 18n}`]);
   });
 
   test.for<[string, z.ZodType, unknown]>([
@@ -104,10 +104,11 @@ describe.for(["json", "yaml"] as const)("an integer beyond 2^53 in %s", (codec) 
     expect(await stored()).toBe(`{"id": ${start + 6n}}`);
   });
 
-  test("update() does not ignore a bigint that rounds to the number in an open part", async () => {
+  test("update() stores a bigint that rounds to the number in an open part", async () => {
     await client.create("/app", '{"id": 1700000000000000300}');
     await using config = await ConfigWatcher.open(client, "/app", { codec, schema: z.object({ id: z.unknown() }) });
-    await expect(config.update((draft) => void (draft.id = 1700000000000000301n))).rejects.toThrow("id: is a bigint");
+    await config.update((draft) => void (draft.id = 1700000000000000301n));
+    expect(await stored()).toBe('{"id": 1700000000000000301}');
   });
 
   test("edit() stores a bigint in a missing znode if the schema reads it back", async () => {
@@ -127,15 +128,14 @@ describe.for(["json", "yaml"] as const)("an integer beyond 2^53 in %s", (codec) 
 
 test("a shared value, a queue item and a payload keep the digits of a bigint", async () => {
   const value = { id, text: "bigint0:1" };
-  const schema = z.object({ id: z.coerce.bigint(), text: z.string(), n: z.number().optional() });
-  const shared = new SharedValue(client, "/app", { schema });
+  const shared = new SharedValue<Fields>(client, "/app");
   await shared.set(value);
-  await shared.update((draft) => void (draft.n = 1));
+  await shared.update((draft) => void (draft["n"] = 1));
   expect((await stored()).replaceAll(" ", "")).toBe(`{"id":${id},"text":"bigint0:1","n":1}`);
-  const queue = new Queue(client, "/queue", { schema });
+  const queue = new Queue(client, "/queue");
   await queue.put(value);
   expect((await queue.take()).value).toEqual(value);
-  await using registration = await new ServiceRegistry(client, { schema }).register({ ...instance, payload: value });
+  await using registration = await new ServiceRegistry(client).register({ ...instance, payload: value });
   expect(registration.instance.payload).toEqual(value);
   expect(Buffer.from((await client.get(registration.instance.path)).data ?? []).toString()).toContain(`"id":${id}`);
 });
@@ -208,18 +208,17 @@ describe.for<[string, (value: unknown, options: Options) => Promise<unknown>]>([
       [new ArrayBuffer(1), "is of type ArrayBuffer"],
       [5n, "is a bigint"],
       [1234567890123456800n, "is a bigint"],
-      [id, "is a bigint"],
     ])("rejects a nested %o, and names its path", async ([part, reason]) => {
       await expect(write({ list: [{ part }] }, options)).rejects.toThrow(`list.0.part: ${reason}`);
     });
 
-    test.for([1.7e18, 2 ** 60])("delivers %o unchanged", async (part) => {
+    test.for([id, 1.7e18, 2 ** 60])("delivers %o unchanged", async (part) => {
       expect(await write({ list: [{ part }] }, options)).toEqual({ list: [{ part }] });
     });
   });
 
-  test.for([5n, id])("rejects %o if the schema reads a number", async (part) => {
-    await expect(write({ list: [{ part }] }, around(z.coerce.number()))).rejects.toThrow("list.0.part: is a bigint");
+  test("rejects a bigint that the schema would round", async () => {
+    await expect(write({ list: [{ part: id }] }, around(z.number()))).rejects.toThrow("list.0.part: is a bigint");
   });
 
   const bytes = z.union([
@@ -229,7 +228,7 @@ describe.for<[string, (value: unknown, options: Options) => Promise<unknown>]>([
 
   test.for<[unknown, unknown, z.ZodType]>([
     [5n, 5n, z.coerce.bigint()],
-    [5n, 5, z.union([z.bigint(), z.number()])],
+    [5n, 5, z.coerce.number()],
     [1234567890123456800n, 1234567890123456800n, z.union([z.bigint(), z.number()])],
     [1234567890123456800n, 1234567890123456800n, z.coerce.bigint()],
     [1234567890123456800n, "1234567890123456800", z.coerce.string()],
@@ -276,16 +275,6 @@ test("set() rejects a Map that the schema would rebuild from its empty form", as
   const map = z.record(z.string(), z.number()).transform((fields) => new Map(Object.entries(fields)));
   const shared = new SharedValue(client, "/app", { schema: z.object({ map }) });
   await expect(shared.set({ map: new Map([["a", 1]]) as never })).rejects.toThrow("map: is a Map or a Set");
-});
-
-test.for([5n, id])("set() rejects %o if the schema reads a number under another key", async (given) => {
-  const schema = z.object({ id: z.coerce.number() }).transform((fields) => ({ key: fields.id }));
-  await expect(new SharedValue(client, "/app", { schema }).set({ id: given })).rejects.toThrow("id: is a bigint");
-});
-
-test("set() accepts a stripped bigint that equals the number of another key", async () => {
-  const shared = new SharedValue(client, "/app", { schema: z.object({ size: z.number() }) });
-  expect((await shared.set({ size: 5, id: 5n } as never)).value).toEqual({ size: 5 });
 });
 
 test("set() accepts bytes that the schema rebuilds under another key", async () => {

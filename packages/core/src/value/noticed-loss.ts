@@ -2,10 +2,9 @@
 import { isDeepStrictEqual, types } from "node:util";
 import { chain, type MaybePromise } from "../async/promises.ts";
 import { isSameBytes } from "./bytes.ts";
-import { boxed, fieldsOf, partsIn, scalarsIn } from "./integer-probes.ts";
+import { partsIn, scalarsIn } from "./integer-probes.ts";
 import type { Invalid } from "./issues.ts";
-import { type Leaf, replaced, valueAt } from "./leaves.ts";
-import { isRounded } from "./long-integers.ts";
+import { replaced, valueAt } from "./leaves.ts";
 import { isCollection, type Loss } from "./losses.ts";
 
 type Reading = { readonly kind: "value"; readonly value: unknown } | { readonly kind: "missing" } | Invalid;
@@ -27,18 +26,14 @@ export function noticedLoss(losses: readonly Loss[], result: Reading, read: Read
       result.issues.some((issue) => path.every((key, index) => key === issue.path[index])),
     );
   }
-  const bigints = losses.filter(isBigintLoss);
-  const lost = chain(
+  return chain(
     firstNotRebuilt(parts, result.value, read),
-    (loss) => loss ?? firstReadAsNumber(bigints, result.value, read),
+    (loss) => loss ?? firstReadAsNumber(losses.filter(isBigintLoss), result.value, read),
   );
-  return chain(lost, (loss) => loss ?? firstLeftOpen(bigints, result.value, read));
 }
 
-type BigintLoss = Loss & Leaf<bigint>;
-
-export function isBigintLoss(loss: Loss): loss is BigintLoss {
-  return typeof loss.value === "bigint";
+export function isBigintLoss({ value }: Loss): boolean {
+  return typeof value === "bigint";
 }
 
 /** A schema may derive a key from others, rebuild bytes under any key, or turn null back into Infinity. */
@@ -61,13 +56,13 @@ function firstNotRebuilt(losses: readonly Loss[], output: unknown, read: Read): 
   );
 }
 
-/** A union of bigint and number delivers a small bigint as a number, and every other one as a bigint. */
+/** A schema may convert a small bigint to a number on purpose, as `z.coerce.number()` does. */
 function firstReadAsNumber(bigints: readonly Loss[], output: unknown, read: Read): MaybePromise<Loss | undefined> {
   const isSmall = ({ value }: Loss): boolean => Number.isSafeInteger(Number(value));
-  const isInPlace = ({ path }: Loss): boolean => valueAt(output, path) !== undefined;
   let delivered: Set<unknown> | undefined;
   const numbers = bigints.filter((loss) => {
-    if (isInPlace(loss)) return valueAt(output, loss.path) === Number(loss.value);
+    const part = valueAt(output, loss.path);
+    if (part !== undefined || isSmall(loss)) return part === Number(loss.value);
     // The schema may have renamed the key.
     delivered ??= scalarsIn(output);
     return delivered.has(Number(loss.value));
@@ -76,50 +71,8 @@ function firstReadAsNumber(bigints: readonly Loss[], output: unknown, read: Read
   if (long !== undefined || numbers.length === 0) return long;
   return chain(
     read((written) => replaced(written, numbers, ({ value }) => value)),
-    (probed) => {
-      const kept = scalarsIn(partOf(probed, []));
-      const lost = numbers.filter((loss) =>
-        isInPlace(loss) ? typeof partOf(probed, loss.path) !== "bigint" : !kept.has(loss.value),
-      );
-      return lost.find(isInPlace) ?? firstRenamed(lost, read);
-    },
+    (probed) => numbers.find(({ path }) => typeof partOf(probed, path) === "bigint"),
   );
-}
-
-/** If a number is still delivered without its key, the schema strips that key, and another one has the same number. */
-function firstRenamed(numbers: readonly Loss[], read: Read): MaybePromise<Loss | undefined> {
-  if (numbers.length === 0) return undefined;
-  return chain(
-    read((written) => replaced(written, numbers, () => undefined)),
-    (probed) => {
-      const delivered = scalarsIn(partOf(probed, []));
-      return numbers.find(({ value }) => !delivered.has(Number(value)));
-    },
-  );
-}
-
-/**
- * In a part that the schema leaves open, a few ids would arrive as numbers. All are rejected, so that a test with any id
- * shows the problem.
- */
-function firstLeftOpen(bigints: readonly BigintLoss[], output: unknown, read: Read): MaybePromise<Loss | undefined> {
-  const isConverted = ({ path, value }: BigintLoss): boolean => {
-    const part = valueAt(output, path);
-    return typeof part === "string" || (part === value && !isRounded(value));
-  };
-  const probe = (field: readonly BigintLoss[]): MaybePromise<Loss | undefined> =>
-    chain(
-      read((written) => replaced(written, field, boxed)),
-      (probed) => {
-        const boxes = partsIn(partOf(probed, [])).filter((part) => types.isBigIntObject(part));
-        const delivered = new Set(boxes.map(String));
-        return field.find(({ value }) => delivered.has(String(value)));
-      },
-    );
-  let found: MaybePromise<Loss | undefined>;
-  for (const field of fieldsOf(bigints.filter((loss) => !isConverted(loss))))
-    found = chain(found, (loss) => loss ?? probe(field));
-  return found;
 }
 
 function partOf(result: Reading, path: readonly PropertyKey[]): unknown {
