@@ -97,6 +97,18 @@ describe("LeaderLatch", () => {
       expect(elected).toEqual(["first", "preferred", "plain"]);
     }));
 
+  it("the many candidates of one client yield to a higher priority that joins after several of their terms", () =>
+    scenario(async (open, _, world) => {
+      const [client, other] = [await open(), await open()];
+      const elected: string[] = [];
+      const lead = (latch: LeaderLatch): void => void latch.run(() => sleep(1_000).then(() => elected.push(latch.id)));
+      for (let count = 0; count < 50; count++) lead(new LeaderLatch(client, "/leader", { id: "plain" }));
+      await world.run(3_500);
+      lead(new LeaderLatch(other, "/leader", { id: "preferred", priority: 10 }));
+      await world.run("60s");
+      expect(elected.indexOf("preferred")).toBe(4);
+    }));
+
   it("the result of run() includes undefined unless the call has a signal", () =>
     scenario(async (open) => {
       const latch = new LeaderLatch(await open(), "/leader");

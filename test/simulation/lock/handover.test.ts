@@ -1,4 +1,5 @@
 import { type Client, connect, type Lease, wireDriver } from "@quorate/core";
+import { LeaderLatch } from "@quorate/leader";
 import { Mutex, ReadWriteLock } from "@quorate/lock";
 import { simulate, type World } from "@quorate/testing/simulation";
 import { describe, expect, it } from "vitest";
@@ -8,8 +9,8 @@ import { runs } from "../support/runs.ts";
 
 const roundTripMs = 20;
 
-function connectDistant(world: World, count: number): Promise<Client[]> {
-  const { connectString } = world.ensemble({ members: 1 });
+function connectDistant(world: World, count: number, members = 1): Promise<Client[]> {
+  const { connectString } = world.ensemble({ members });
   const open = () => connect(connectString, { driver: wireDriver({ transport: distantTransport(roundTripMs) }) });
   return Promise.all(Array.from({ length: count }, open));
 }
@@ -32,6 +33,29 @@ it.for([
     const intervalMs = ((starts[40] as number) - (starts[10] as number)) / 30;
     expect((intervalMs - holdMs) / roundTripMs).toBeLessThan(1.2);
   }),
+);
+
+it.for([
+  { Recipe: Mutex, waiters: 20, roundTrips: 1 },
+  { Recipe: LeaderLatch, waiters: 20, roundTrips: 2 },
+  { Recipe: LeaderLatch, waiters: 1, roundTrips: 2 },
+])(
+  "a handover of a $Recipe.name takes $roundTrips round trips after $waiters clients have waited for seconds",
+  ({ Recipe, waiters, roundTrips }) =>
+    simulate(runs(1), async (world) => {
+      const [first, ...others] = (await connectDistant(world, waiters + 1, 3)) as [Client, ...Client[]];
+      const ends: number[] = [];
+      const hold = (client: Client, holdMs: number): Promise<unknown> =>
+        new Recipe(client, "/lock").run(async () => {
+          if (holdMs > 0) await sleep(holdMs);
+          ends.push(world.now);
+        });
+      const holding = hold(first, 5_000);
+      await sleep(500);
+      await Promise.all([holding, ...others.map((client) => hold(client, 0))]);
+      const intervalMs = ((ends.at(-1) as number) - (ends[0] as number)) / waiters;
+      expect(intervalMs / roundTripMs).toBeLessThan(roundTrips + 0.5);
+    }),
 );
 
 it("a reader acquires in one round trip while other readers of its client create their znodes", () =>

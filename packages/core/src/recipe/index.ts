@@ -30,6 +30,7 @@ export { CompositeLease } from "./lease/composite-lease.ts";
 export { type Lease } from "./lease/lease.ts";
 export { NodeLease, type NodeLeaseOptions } from "./lease/node-lease.ts";
 export { type RetryTransientOptions, retryAcrossSessions, retryInSession, retryTransient } from "./retry.ts";
-export { type AcquireLeaseOptions, acquireLease } from "./wait-queue/acquire.ts";
+export { acquireLease } from "./wait-queue/acquire.ts";
 export { type Contender, sortContenders } from "./wait-queue/contender-names.ts";
+export { type AcquireLeaseOptions } from "./wait-queue/options.ts";
 export { type WaitQueue } from "./wait-queue/wait-queue.ts";

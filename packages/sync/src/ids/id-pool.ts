@@ -11,15 +11,23 @@ import { sortContenders, type WaitQueue } from "@quorate/core/recipe";
 
 const holderName = /(?:^|-)worker-(\d+)-(?:\d{10}|-\d{9,10})$/;
 
+/** The names of all holders and waiters. */
+const siblingPattern = /^_c_.*-(?:worker-\d+|waiter)--?\d+$/;
+
 export function holdersOf(directory: string, id: number): WaitQueue {
-  return { directory, marker: `worker-${id}-` };
+  return { directory, marker: `worker-${id}-`, siblingPattern };
 }
 
 const waiterMarker = "waiter-";
 
 /** The callers that wait for an id. A caller waits only for earlier callers that can use all of its ids. */
 export function waitersOf(directory: string, count: number): WaitQueue {
-  return { directory, marker: waiterMarker, blocker: (ahead) => ahead.findLast(({ name }) => countIn(name) >= count) };
+  return {
+    directory,
+    marker: waiterMarker,
+    siblingPattern,
+    blocker: (ahead) => ahead.findLast(({ name }) => countIn(name) >= count),
+  };
 }
 
 export function waiterName(count: number): string {

@@ -3,13 +3,13 @@ import { CreateMode, ErrorCode } from "@quorate/protocol";
 import { beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import { flushMicrotasks, rejection, trackSettled } from "../../../../../test/support/fake/turns.ts";
 import {
-  type AcquireLeaseOptions,
   acquireLease,
   enqueue,
   isFirst,
   type WaitResult,
   waitUntilFirst,
 } from "../../../src/recipe/wait-queue/acquire.ts";
+import type { AcquireLeaseOptions } from "../../../src/recipe/wait-queue/options.ts";
 import type { WaitQueue } from "../../../src/recipe/wait-queue/wait-queue.ts";
 import { coreOf } from "../../../src/session/session.ts";
 import { clientForEach } from "../../support/client-for-each.ts";
@@ -158,7 +158,7 @@ describe("acquireLease() after another contender", () => {
     await remove(other);
     const lease = await acquiring.promise;
     expect(sent()).toEqual([]);
-    expect(onFirst).not.toHaveBeenCalled();
+    expect(onFirst.mock.calls).toEqual([[[]]]);
     await remove(...ownPaths());
     expect(lease?.signal.reason).toMatchObject({ reason: "node-deleted" });
   });
@@ -283,16 +283,14 @@ describe("enqueue()", () => {
     expect(await failing).toBe(reason);
   });
 
-  it("lists a long queue of the session's own contenders, which acquireLease() does only for onFirst", async () => {
+  it("lists a long queue of the session's own contenders, which acquireLease() does not", async () => {
     for (let count = 0; count < 33; count++) await acquire();
     sent();
     await acquire();
     expect(sent()).not.toContain("getChildren");
-    await acquire({ onFirst: () => {} });
-    expect(sent()).toContain("getChildren");
     const enqueueing = enqueue(opened.client.session, queue);
     await opened.driver.session.serve();
-    expect((await enqueueing).names).toHaveLength(36);
+    expect((await enqueueing).names).toHaveLength(35);
   });
 
   it("sends one listing for concurrent calls, after the last create", async () => {

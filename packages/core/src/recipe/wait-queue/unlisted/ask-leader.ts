@@ -18,14 +18,14 @@ import { parentPath } from "../../../znode/path.ts";
  * - `more`: the directory has a further child, which may be newer than the listing.
  * - `changed`: the listing is out of date.
  * - `denied`: an ACL forbids a delete.
- * - `refused`: the transaction is not possible, usually because it is too large.
+ * - `unavailable`: the transaction is not possible, usually because it is too large.
  */
-export type Answer = "same" | "more" | "changed" | "denied" | "refused";
+export type LeaderResult = "same" | "more" | "changed" | "denied" | "unavailable";
 
 interface Question {
   /** Each znode precedes its parent, and the directory is last. */
   readonly paths: readonly string[];
-  readonly resolve: (answer: Answer) => void;
+  readonly resolve: (result: LeaderResult) => void;
   readonly reject: (error: unknown) => void;
 }
 
@@ -42,8 +42,8 @@ const pendingOf = sessionLocal((): Question[] => []);
  * @param descendants each before its parent
  * @throws a transient error; the error that ended the session
  */
-export function askLeader(session: Session, directory: string, descendants: readonly string[]): Promise<Answer> {
-  if (descendants.length >= maxDeletes) return Promise.resolve("refused");
+export function askLeader(session: Session, directory: string, descendants: readonly string[]): Promise<LeaderResult> {
+  if (descendants.length >= maxDeletes) return Promise.resolve("unavailable");
   const pending = pendingOf(session);
   return new Promise((resolve, reject) => {
     const count = pending.push({ paths: [...descendants, directory], resolve, reject });
@@ -82,14 +82,14 @@ async function send(session: Session, questions: readonly Question[]): Promise<v
   let start = 0;
   for (const question of questions) {
     const end = start + question.paths.length;
-    // The ACL that decides is the parent's, so the answer holds for all siblings.
+    // The ACL that decides is the parent's, so the result holds for all siblings.
     if (deniedPath !== undefined && parentPath(deniedPath) === parentPath(paths[end - 1] as string))
       question.resolve("denied");
     else if (failedAt === undefined ? questions.length > 1 : failedAt < start) void send(session, [question]);
     else if (failedAt !== undefined && failedAt >= end) question.resolve("same");
     else if (error instanceof NotEmptyError && failedAt === end - 1) question.resolve("more");
     else if (error instanceof NotEmptyError || error instanceof NoNodeError) question.resolve("changed");
-    else question.resolve(error instanceof NoAuthError ? "denied" : "refused");
+    else question.resolve(error instanceof NoAuthError ? "denied" : "unavailable");
     start = end;
   }
 }

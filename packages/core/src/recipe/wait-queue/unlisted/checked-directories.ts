@@ -24,6 +24,7 @@ export class CheckedDirectories {
   readonly #loadedBy: bigint;
   #recent = new Set<string>();
   #older = new Set<string>();
+  readonly #checkedAhead = new Set<string>();
 
   constructor(loadedBy: bigint) {
     this.#loadedBy = loadedBy;
@@ -39,6 +40,14 @@ export class CheckedDirectories {
   add(directory: string): void {
     if (this.#recent.size >= generationSize) [this.#older, this.#recent] = [this.#recent, new Set()];
     this.#recent.add(directory);
+  }
+
+  /** False if the directory is known to be complete, or if a waiter has already tried to prove it. */
+  beginCheckAhead(directory: string): boolean {
+    if (this.has(directory) || this.#checkedAhead.has(directory)) return false;
+    if (this.#checkedAhead.size >= generationSize) this.#checkedAhead.clear();
+    this.#checkedAhead.add(directory);
+    return true;
   }
 
   /** Whether a directory is younger than the server's snapshot. */

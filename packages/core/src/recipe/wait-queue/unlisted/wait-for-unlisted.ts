@@ -4,7 +4,9 @@ import { deleteOwnNode } from "../../cleanup.ts";
 import { countContenders } from "../own-contenders.ts";
 import type { PositionTracker } from "../position-tracker.ts";
 import type { Position, QueuedNode } from "../wait-queue.ts";
-import { unlistedPollMs } from "./unlisted.ts";
+
+/** An unlisted znode has no known name to watch, so a contender checks again after this time. */
+export const unlistedPollMs = 1_000;
 
 /**
  * An unlisted znode may not be a contender, and may stay forever. A contender that waits for it therefore joins the queue

@@ -1,0 +1,7 @@
+/**
+ * Decides when a contender may create its znode: within the session's limit on ephemeral paths, and in call order. Start
+ * with README.md.
+ *
+ * @module
+ */
+export { admit, assertContendersFit, fitsOutOfTurn, type Slot } from "./admission.ts";

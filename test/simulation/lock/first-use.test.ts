@@ -1,0 +1,60 @@
+/** What the check for unlisted znodes costs a connection that uses an existing directory for the first time. */
+import { type Client, connect, wireDriver } from "@quorate/core";
+import { Mutex, Semaphore } from "@quorate/lock";
+import { WorkerId } from "@quorate/sync";
+import { simulate } from "@quorate/testing/simulation";
+import { expect, test } from "vitest";
+import { sleep } from "../../support/sleep.ts";
+import { distantTransport } from "../support/distant-transport.ts";
+import { runs } from "../support/runs.ts";
+
+/** Connects clients that are 20 ms away from their server, and that add the names of their requests to `sent`. */
+function connectDistant(connectString: string, count: number, sent: string[] = []): Promise<Client[]> {
+  const driver = wireDriver({ transport: distantTransport(20) });
+  const open: typeof driver.open = (options, events) => {
+    const session = driver.open(options, events);
+    const request = session.request.bind(session);
+    session.request = (operation) => {
+      sent.push(operation.op);
+      return request(operation);
+    };
+    return session;
+  };
+  const options = { driver: Object.create(driver, { open: { value: open } }) };
+  return Promise.all(Array.from({ length: count }, () => connect(connectString, options)));
+}
+
+const mutex = (client: Client): Pick<Mutex, "acquire"> => new Mutex(client, "/l");
+const semaphore = (client: Client): Pick<Mutex, "acquire"> => new Semaphore(client, "/l", { limit: 3 });
+
+test.for([
+  { kind: "an existing mutex", lockOf: mutex, exists: true },
+  { kind: "a new mutex", lockOf: mutex, exists: false },
+  { kind: "an existing semaphore", lockOf: semaphore, exists: true },
+  { kind: "a new semaphore", lockOf: semaphore, exists: false },
+])("40 new clients pass $kind in at most 1.5 times the round trips of their second use", ({ lockOf, exists }) =>
+  simulate(runs(2), async (world) => {
+    const { connectString } = world.ensemble({ members: 1 });
+    const use = async (client: Client): Promise<void> => {
+      await using _lease = await lockOf(client).acquire();
+      await sleep(5);
+    };
+    if (exists) await use(await connect(connectString));
+    const clients = await connectDistant(connectString, 40);
+    const passAll = async (): Promise<number> => {
+      const start = world.now;
+      await Promise.all(clients.map(use));
+      return world.now - start;
+    };
+    expect((await passAll()) / (await passAll())).toBeLessThan(1.5);
+  }),
+);
+
+test("50 clients that take worker ids together send at most 40 requests each, and few counts of descendants", () =>
+  simulate(runs(2), async (world) => {
+    const sent: string[] = [];
+    const clients = await connectDistant(world.ensemble({ members: 1 }).connectString, 50, sent);
+    await Promise.all(clients.map((client) => WorkerId.acquire(client, "/ids", { count: 1_024 })));
+    expect(sent.length).toBeLessThanOrEqual(50 * 40);
+    expect(sent.filter((op) => op === "getAllChildrenNumber").length).toBeLessThanOrEqual(10);
+  }));
