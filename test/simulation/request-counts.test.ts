@@ -1,4 +1,5 @@
 import { type Client, connect } from "@quorate/core";
+import { pause } from "@quorate/core/internal";
 import { setEnabled } from "@quorate/inspector/parts";
 import { LeaderLatch } from "@quorate/leader";
 import { decodeInstance, ServiceRegistry } from "@quorate/registry";
@@ -18,7 +19,7 @@ async function setUp(world: World) {
   return { meter, admin: await connect(connectString), open: () => meter.connect(connectString) };
 }
 
-function registerAll(client: Client, count: number): Promise<unknown> {
+function registerAll(client: Client, count: number) {
   const registry = new ServiceRegistry(client);
   return times(count, (index) => registry.register({ name: "orders", id: `${index}`, address: "pod.test", port: 80 }));
 }
@@ -77,6 +78,38 @@ test("proclaim() rejects if another client has written a value since the term's 
       await admin.set("/leader", "a value");
       await expect(term.proclaim("second")).rejects.toMatchObject({ code: "INVALID_ARGUMENT" });
     });
+  }));
+
+test("a later proclaim() that times out without a connection is not applied", () =>
+  simulate({ seed: 1 }, async (world) => {
+    const ensemble = world.ensemble({ members: 1 });
+    const client = await connect(ensemble.connectString);
+    await new LeaderLatch(client, "/leader").run(async (term) => {
+      await term.proclaim("first");
+      ensemble.member(1).kill();
+      await pause(50);
+      await expect(term.proclaim("second", { timeoutMs: 300 })).rejects.toMatchObject({ outcome: "not-applied" });
+      ensemble.member(1).start();
+    });
+  }));
+
+test("the drains of instances that keep updating their payloads end within 8 s", () =>
+  simulate({ seed: 1 }, async (world) => {
+    const { admin, open } = await setUp(world);
+    const busy = (await registerAll(admin, 20)).slice(0, 10);
+    const operators = await times(10, open);
+    let isDrained = false;
+    const updates = busy.map(async (registration) => {
+      for (let count = 0; !isDrained; count++) {
+        await pause(-Math.log(1 - world.random.float()) * 12);
+        await registration.update({ payload: { count } });
+      }
+    });
+    const start = world.now;
+    await Promise.all(operators.map(drain));
+    expect(world.now - start).toBeLessThan(8_000);
+    isDrained = true;
+    await Promise.all(updates);
   }));
 
 test("countDown() sends four requests", () =>

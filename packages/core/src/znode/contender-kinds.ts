@@ -4,6 +4,7 @@
  *
  * @module
  */
+import { nodeName, parentPath } from "./path.ts";
 
 interface ContenderKind {
   /** The part of the name that precedes the sequence number. */
@@ -17,7 +18,7 @@ interface ContenderKind {
    * which by default does not wait in turn.
    */
   readonly isIncompatible?: boolean;
-  /** Whether no other library uses the marker, so that it counts only in a protected name. */
+  /** Whether only Quorate uses the marker, so that it counts only in a protected name, and in the kind's subdirectory. */
   readonly isOnlyProtected?: boolean;
 }
 
@@ -62,7 +63,7 @@ export function isProtectedName(name: string): boolean {
   return /^(?:_c_|[\da-f]{32}__)/.test(name);
 }
 
-/** What a name shows without knowledge of its directory. */
+/** What a path shows without knowledge of the other znodes. */
 export interface RecognizedContender {
   readonly kind: RecipeKind;
   readonly sequence: number;
@@ -74,11 +75,13 @@ export interface RecognizedContender {
 }
 
 /** Recognizes a contender of any kind. A name without a prefix, such as `lease-1700000000`, does not count. */
-export function recognizeContender(name: string): RecognizedContender | undefined {
+export function recognizeContender(path: string): RecognizedContender | undefined {
+  const name = nodeName(path);
   const contender = parseContender(name, allMarkers);
   if (contender === undefined) return undefined;
   const { marker, sequence } = contender;
-  const { kind, isOnlyProtected = false } = rowsByMarker.get(marker) as Row;
+  const { kind, subdirectory, isOnlyProtected = false } = rowsByMarker.get(marker) as Row;
+  if (isOnlyProtected && subdirectory !== undefined && nodeName(parentPath(path)) !== subdirectory) return undefined;
   if (isProtectedName(name)) return { kind, sequence, prefix: "protected" };
   if (isOnlyProtected) return undefined;
   const prefix = name.slice(0, name.lastIndexOf(marker));

@@ -15,10 +15,10 @@ it.each([
   [`${hex}lock-`, "mutex", "uuid"],
   ["host1-lock-", "mutex", "other"],
 ])("recognizeContender() takes %s for a %s", (start, kind, prefix) => {
-  expect(recognizeContender(`${start}0000000007`)).toEqual({ kind, prefix, sequence: 7 });
+  expect(recognizeContender(`/app/members/${start}0000000007`)).toEqual({ kind, prefix, sequence: 7 });
 });
 
-it.each(["lease-", "team-member-", `${uuid}-turn-`, `_c_${uuid}-unlock-`])(
+it.each(["lease-", "team-member-", `${uuid}-turn-`, `_c_${uuid}-unlock-`, `_c_${uuid}-member-`])(
   "recognizeContender() ignores the application's znode %s1700000000",
-  (start) => expect(recognizeContender(`${start}1700000000`)).toBeUndefined(),
+  (start) => expect(recognizeContender(`/app/${start}1700000000`)).toBeUndefined(),
 );

@@ -1,5 +1,5 @@
 import { NoNodeError } from "@quorate/core";
-import { recognizeContender } from "@quorate/core/internal";
+import { joinPath, recognizeContender } from "@quorate/core/internal";
 import type { Command } from "commander";
 import { awaitWrite, type CommandText, optionalRead, serverCommand, setConnectedAction } from "../cli/command.ts";
 import { CommandError, ExitStatus } from "../cli/exit-status.ts";
@@ -51,7 +51,7 @@ function trigger(): Command {
     const at = await applied(triggerSchedule(client, path, { signal }), path, "triggered");
     out.applied({ path, at }, () => out.line(`triggered a run of ${safeLine(path)} at ${at.toISOString()}`));
     const names = await optionalRead({ signal }, (options) => client.children(path, options));
-    if (names?.some((name) => recognizeContender(name)?.kind === "schedule") === false) {
+    if (names?.some((name) => recognizeContender(joinPath(path, name))?.kind === "schedule") === false) {
       out.warn("no process is running this schedule; the run waits for one");
     }
   });

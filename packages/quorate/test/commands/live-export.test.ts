@@ -90,9 +90,23 @@ test("export includes a znode that moves between the reads of its new and its ol
   expect((await exportDuring(move, "get", "/app/items")).stdout).toContain('"failed/a"');
 });
 
-test("export checks for moves without further requests if no znode is deleted meanwhile", async () => {
+test("export checks for moves without further requests if no directory changes meanwhile", async () => {
   const exists = vi.spyOn(Client.prototype, "exists");
   onTestFinished(() => exists.mockRestore());
   expect(await call(["export", "/app"], server)).toMatchObject({ status: 0 });
   expect(exists.mock.calls.filter(([path]) => path.startsWith("/app"))).toEqual([]);
+});
+
+test("export includes a znode that moves during the walk, and again while the ACLs are read", async () => {
+  await client.create("/app/done");
+  for (let index = 0; index < 300; index++) await client.create(`/app/z/${index}`, null, { parents: true });
+  const move = (from: string, to: string) => client.transaction().delete(from).create(to, "1").commit();
+  const getAcl = client.getAcl.bind(client);
+  let moving: Promise<unknown> | undefined;
+  const spy = vi.spyOn(Client.prototype, "getAcl").mockImplementation(async (path: string) => {
+    if (path === "/app/z/99") await (moving ??= move("/app/failed/a", "/app/done/a"));
+    return getAcl(path);
+  });
+  onTestFinished(() => spy.mockRestore());
+  expect((await exportDuring(() => move(job, "/app/failed/a"))).stdout).toContain('"done/a"');
 });

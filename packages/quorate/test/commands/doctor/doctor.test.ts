@@ -55,6 +55,20 @@ test.for([
   },
 );
 
+test("doctor compares each minSessionTimeout with the longest tick, because any server can become the leader", async () => {
+  await using fast = await EmbeddedServer.start({ tickTimeMs: 500 });
+  await using slow = await EmbeddedServer.start({ tickTimeMs: 2_000 });
+  const queries = [fast, slow].map(({ port }) => ({
+    server: { host: "127.0.0.1", port },
+    tls: undefined,
+    timeoutMs: 60_000,
+    signal,
+  }));
+  expect((await checkServers(queries)).filter(({ check }) => check === "minSessionTimeout")).toMatchObject([
+    { verdict: "problem", found: expect.stringContaining(`1000 ms at 127.0.0.1:${fast.port}`) },
+  ]);
+});
+
 test("checkMinSessionTimeout() returns a note if the server does not allow conf", async () => {
   await using server = createServer((socket) =>
     socket.once("data", () => socket.end("conf is not executed because it is not in the whitelist.\n")),
@@ -62,7 +76,7 @@ test("checkMinSessionTimeout() returns a note if the server does not allow conf"
   await once(server.listen(0, "127.0.0.1"), "listening");
   const { port } = server.address() as AddressInfo;
   const query = { server: { host: "127.0.0.1", port }, tls: undefined, timeoutMs: 60_000, signal };
-  expect(await checkMinSessionTimeout(query)).toMatchObject([
+  expect(await checkMinSessionTimeout([query])).toMatchObject([
     { verdict: "note", found: expect.stringContaining("4lw.commands.whitelist") },
   ]);
 });
