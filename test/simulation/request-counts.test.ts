@@ -101,7 +101,7 @@ test("the drains of instances that keep updating their payloads end within 8 s",
     let isDrained = false;
     const updates = busy.map(async (registration) => {
       for (let count = 0; !isDrained; count++) {
-        await pause(-Math.log(1 - world.random.float()) * 12);
+        await pause(-Math.log(1 - Math.random()) * 12);
         await registration.update({ payload: { count } });
       }
     });

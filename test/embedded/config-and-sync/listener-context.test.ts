@@ -12,7 +12,7 @@ test("a listener that is added inside run() keeps the application's context, and
   const seen = await mutex.run(async () => {
     const notified = new Promise((resolve) => {
       tenant.run("subscriber", () =>
-        config.on("change", () => resolve(Promise.all([tenant.getStore(), mutex.tryAcquire()]))),
+        config.on("change", () => resolve(Promise.all([Promise.resolve(tenant.getStore()), mutex.tryAcquire()]))),
       );
     });
     await client.create("/app", '{"size":2}');
