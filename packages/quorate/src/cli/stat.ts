@@ -42,7 +42,7 @@ export function statRows(stat: Stat): readonly (readonly [string, string])[] {
   ];
 }
 
-/** Returns the stat of a znode that must exist. Needs no read permission. @throws NoNodeError */
+/** Returns the stat of a znode that must exist. @throws NoNodeError */
 export async function requireStat(client: Client, path: string, signal: AbortSignal): Promise<Stat> {
   const stat = await client.exists(path, { signal });
   if (stat === undefined) throw new NoNodeError(ErrorCode.NO_NODE, { op: "stat", path });

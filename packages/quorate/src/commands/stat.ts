@@ -8,7 +8,8 @@ export function stat(): Command {
     name: "stat",
     arguments: [["<path>", ""]],
     summary: "Show a znode's metadata",
-    details: "Needs no read permission. Exits with status 3 if the znode does not exist.",
+    details:
+      "Exits with status 3 if the znode does not exist. Servers since 3.8.4 and 3.9.2 require read permission; without it, the status is 5.",
     examples: [
       ["stat /config/app", "kind, times, versions, sizes"],
       ["stat /config/app --quiet > /dev/null && echo there", "test for existence in a script"],

@@ -80,3 +80,9 @@ test.each(["--quiet", "--json"])("config set %s sends no request for the note th
   };
   expect(await countRequests("3", flag)).toBe((await countRequests("4")) - 1);
 });
+
+test("stat exits with 5 without read permission, as its help says", async () => {
+  expect(await callAs("other", "stat", "/config")).toMatchObject({ status: 5 });
+  const { stdout } = await call(["stat", "--help"], server);
+  expect(stdout.replaceAll(/\s+/g, " ")).toContain("require read permission; without it, the status is 5");
+});
