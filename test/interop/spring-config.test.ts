@@ -189,9 +189,12 @@ describe.skipIf(missing("Spring Cloud Zookeeper") !== undefined)("Spring", () =>
     expect(await spring.call("app.logLevel", "com.acme")).toBe(level);
   });
 
-  test("an application starts after the inspector has changed a map of booleans", async () => {
+  test.each([
+    ["config set", configSet],
+    ["the inspector", editInInspector],
+  ])("an application starts after %s has changed a map of booleans", async (_, edit) => {
     await store({ [feature]: "false" });
-    await editInInspector(feature, "true");
+    await edit(feature, "true");
     await start(inFile);
     expect(await spring.call("app.features")).toEqual({ beta: true });
   });

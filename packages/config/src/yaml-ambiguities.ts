@@ -1,16 +1,7 @@
 import type { Document, Node, Scalar, YAMLMap } from "yaml";
+import type { Ambiguity } from "./ambiguity.ts";
 
 type Yaml = typeof import("yaml");
-
-/** Text that parsers read differently, or that loses what its writer meant. */
-export interface Ambiguity {
-  /** The keys and the text, which stay the same if other lines change. It may contain secrets. */
-  readonly id: string;
-  readonly offset: number;
-  /** Neither of these quotes the document. */
-  readonly problem: string;
-  readonly remedy: string;
-}
 
 type Reason = Pick<Ambiguity, "problem" | "remedy">;
 
@@ -23,6 +14,11 @@ const reasons = {
     problem: "a number that Node.js reads differently than Java and Python",
     remedy: "write it in decimal without underscores, colons or leading zeros, or quote it",
   },
+  float: {
+    problem: "a number in Node.js that Python reads as a string",
+    remedy: "write a digit before the point and a sign in the exponent, as in 1.0e+6, or quote it",
+  },
+  date: { problem: "an unquoted date, which is a string in Node.js but a date in Python,", remedy: "quote it" },
   tag: { problem: 'a value that starts with "!", which YAML reads as empty,', remedy: "quote it" },
   anchor: { problem: 'a value that starts with "&", which YAML reads as null,', remedy: "quote it" },
   template: { problem: "an unfilled {{ placeholder }}, which YAML reads as a map,", remedy: "fill it in, or quote it" },
@@ -41,6 +37,20 @@ const numberForms = [
   /^[-+]?[1-9][\d_]*(?::[0-5]?\d)+(?:\.\d*)?$/,
   /^(?:[-+]?0b[01_]+|0o[0-7]+|[-+]0x[\da-fA-F]+)$/,
 ];
+
+/** The floats that only YAML 1.2 has. */
+const floatForms = [
+  // With an exponent, but no point.
+  /^[-+]?\d+[eE][-+]?\d+$/,
+  // With an exponent that has no sign.
+  /^[-+]?(?:\d+\.\d*|\.\d+)[eE]\d+$/,
+  // With a sign directly before the point.
+  /^[-+]\.\d+(?:[eE][-+]\d+)?$/,
+];
+
+/** The timestamp type of YAML 1.1. */
+const timestamp =
+  /^\d{4}-(?:\d\d-\d\d|\d\d?-\d\d?(?:[Tt]|[ \t]+)\d\d?:\d\d:\d\d(?:\.\d*)?(?:[ \t]*(?:Z|[-+]\d\d?(?::\d\d)?))?)$/;
 
 export function ambiguitiesIn(yaml: Yaml, document: Document.Parsed): Ambiguity[] {
   const aliases = new Set<string>();
@@ -77,17 +87,7 @@ function reasonOf({ type, tag, anchor, value, source = "" }: Scalar, aliases: Re
   if (tag !== undefined) return value === "" && tag !== "tag:yaml.org,2002:str" ? reasons.tag : undefined;
   if (source === "") return anchor === undefined || aliases.has(anchor) ? undefined : reasons.anchor;
   if (booleanWord.test(source)) return reasons.word;
+  if (timestamp.test(source)) return reasons.date;
+  if (floatForms.some((form) => form.test(source))) return reasons.float;
   return numberForms.some((form) => form.test(source)) ? reasons.number : undefined;
-}
-
-/** The first of `found` that `stored` does not have. */
-export function firstNew(found: readonly Ambiguity[], stored: readonly Ambiguity[]): Ambiguity | undefined {
-  const counts = new Map<string, number>();
-  for (const { id } of stored) counts.set(id, (counts.get(id) ?? 0) + 1);
-  for (const ambiguity of found) {
-    const left = counts.get(ambiguity.id) ?? 0;
-    if (left === 0) return ambiguity;
-    counts.set(ambiguity.id, left - 1);
-  }
-  return undefined;
 }

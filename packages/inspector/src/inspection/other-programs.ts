@@ -13,7 +13,7 @@ import type { ZnodeTree } from "./layouts/layout.ts";
 /** A program that lists a znode's directory, and misreads a history there. */
 export interface HistoryHazard {
   readonly owner: "Spring" | "Kafka";
-  /** True if the znode has no history yet, and the owner is known to fail with one. */
+  /** True if a write must start no history unless the user asks for one. */
   readonly isAvoided: boolean;
   /** The subtree whose deletion repairs the owner. */
   readonly harmfulPath: string;
@@ -30,27 +30,21 @@ export async function historyHazardAt(
     // Kafka also fails on an empty `.history`.
     return { owner: "Kafka", isAvoided, harmfulPath: parentPath(historyPathOf(path)) };
   }
-  const entry = await springEntryAt(client, path, text, options);
-  return entry && { owner: "Spring", isAvoided: entry === "log-level", harmfulPath: historyPathOf(path) };
+  if (!(await isSpringEntry(client, path, text, options))) return undefined;
+  // If the directory has a history, another one does no new harm. An empty `.history` remains after a repair.
+  const directory = await catchNoAuth(client.exists(parentPath(historyPathOf(path)), options));
+  const hasHistory = typeof directory === "object" && directory.numChildren > 0;
+  return { owner: "Spring", isAvoided: !hasHistory, harmfulPath: historyPathOf(path) };
 }
-
-export type SpringEntry = "log-level" | "other" | undefined;
 
 /**
  * Recognizes a single value without a history in a directory of a Spring context. Spring would bind a history there as
  * more entries of a map. The name's extension does not count, because a logger's name can end in `.properties`.
  */
-export async function springEntryAt(
-  client: Client,
-  path: string,
-  text: string,
-  options: CallOptions,
-): Promise<SpringEntry> {
-  const [, key] = /\/config\/[^/]+(\/[^/]+\/.+)/.exec(`${chrootOf(client)}${path}`) ?? [];
-  if (key === undefined || text.trim().includes("\n") || formatsOfText(text).length > 0) return undefined;
-  if ((await client.exists(historyPathOf(path), options)) !== undefined) return undefined;
-  // Only Spring Boot's own property, for the root logger or a Java package.
-  return /^\/logging[./]level\/(root$|ROOT$|(com|org|io|net)([./]|$))/.test(key) ? "log-level" : "other";
+async function isSpringEntry(client: Client, path: string, text: string, options: CallOptions): Promise<boolean> {
+  if (!/\/config\/[^/]+\/[^/]+\/./.test(`${chrootOf(client)}${path}`)) return false;
+  if (text.trim().includes("\n") || formatsOfText(text).length > 0) return false;
+  return (await client.exists(historyPathOf(path), options)) === undefined;
 }
 
 /** Kafka's controller parses every child of `brokers/topics` and `brokers/ids`. Only Kafka has `brokers/seqid`. */

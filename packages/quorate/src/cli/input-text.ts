@@ -28,3 +28,15 @@ export async function readNamedText(path: string, what: string, limit?: InputLim
   if (text.trim() === "") throw new UsageError(`${what} ${path} is empty`);
   return text;
 }
+
+/**
+ * Rejects data from `--file` or stdin that has only whitespace and a byte order mark. Such data is usually the output
+ * of a command that has failed, and would erase the znode.
+ *
+ * @throws UsageError
+ */
+export function assertNotBlank(data: Uint8Array | string | null, file: string | undefined, remedy: string): void {
+  if (data === null || !/^[ \t\r\n]*$/.test(utf8(Buffer.from(data), { fatal: false }))) return;
+  const source = file === undefined || file === "-" ? "stdin" : file;
+  throw new UsageError(`${source} is empty or blank, so nothing was written; ${remedy}`);
+}

@@ -274,18 +274,32 @@ describe("ambiguous YAML", () => {
     expect(await textOf(path)).not.toBe(text);
   });
 
-  test.each(["off", "[No]", "10_000", "0640", "08", "12:30", "&word", "{{ name }}", '{ 404: a, "404": b }'])(
-    "config set rejects the new value %s, but keeps and restores a stored one",
-    async (value) => {
-      const path = await stored(`a: 1\nb: ${value}\n`);
-      const rejected = { status: 2, stderr: expect.stringMatching(/at line 2; /) };
-      expect(await config("set", path, `b: ${value}\nc: ${value}\n`)).toMatchObject(rejected);
-      expect((await client.exists(path))?.version).toBe(0);
-      for (const next of [`b: ${value}\na: 2\n`, "a: 3\n"])
-        expect(await config("set", path, next)).toMatchObject({ status: 0 });
-      expect(await config("rollback", path, "0")).toMatchObject({ status: 0 });
-    },
-  );
+  test.each([
+    "off",
+    "[No]",
+    "10_000",
+    "0640",
+    "08",
+    "12:30",
+    "&word",
+    "{{ name }}",
+    '{ 404: a, "404": b }',
+    "1e-3",
+    "1e6",
+    "1.5E3",
+    "-.5",
+    "2027-01-31",
+    "2027-01-31T10:00:00Z",
+    "2027-1-31 9:00:00.5 +1",
+  ])("config set rejects the new value %s, but keeps and restores a stored one", async (value) => {
+    const path = await stored(`a: 1\nb: ${value}\n`);
+    const rejected = { status: 2, stderr: expect.stringMatching(/at line 2; /) };
+    expect(await config("set", path, `b: ${value}\nc: ${value}\n`)).toMatchObject(rejected);
+    expect((await client.exists(path))?.version).toBe(0);
+    for (const next of [`b: ${value}\na: 2\n`, "a: 3\n"])
+      expect(await config("set", path, next)).toMatchObject({ status: 0 });
+    expect(await config("rollback", path, "0")).toMatchObject({ status: 0 });
+  });
 
   test("config diff and rollback find a version that was dropped as a duplicate", async () => {
     const path = await stored("a: 0");
@@ -295,21 +309,51 @@ describe("ambiguous YAML", () => {
     expect(await textOf(path)).toBe("a: 1");
   });
 
-  test("config set --dry-run accepts an ambiguous value, which the stored document may have", async () => {
-    const result = await config("set", await stored("a: off"), "a: off", "--format", "yaml", "--dry-run");
-    expect(result).toMatchObject({ status: 0, stderr: expect.stringContaining("unless the stored document") });
+  test.each([
+    "{ on: y, off: n }",
+    "'2024-05-01'",
+    "[1.0e-3, 1.5E+3, .5, 2024-05, 2024-05-01-rc, 1e6a]",
+    '"off"',
+    "!!str off",
+    "!env NAME",
+    "[0, 007, 0.5, 0x1f, 1.2.3, a_1]",
+  ])("config set accepts %s", async (value) => {
+    expect(await config("set", await stored("a: 1"), `a: ${value}`)).toMatchObject({ status: 0 });
   });
-
-  test.each(["{ on: y, off: n }", "2024-05-01", '"off"', "!!str off", "!env NAME", "[0, 007, 0.5, 0x1f, 1.2.3, a_1]"])(
-    "config set accepts %s",
-    async (value) => {
-      expect(await config("set", await stored("a: 1"), `a: ${value}`)).toMatchObject({ status: 0 });
-    },
-  );
 
   test.each(["properties", "text"])("config set --format %s accepts any value", async (format) => {
     expect((await config("set", await stored(""), text, "--format", format)).stderr).toBe("");
   });
+});
+
+test.each(["2027-02-30", "2027-02-29T10:00:00Z", "2100-02-29 10:00:00", "[2027-04-31]", "{ from.day = 2027-06-31 }"])(
+  "config set rejects the new TOML date %s, but keeps and restores a stored one",
+  async (value) => {
+    const path = await stored(`[sale]\nb = ${value}\n`, "app.toml");
+    const rejected = { status: 2, stderr: expect.stringContaining("a date that does not exist at line 3; ") };
+    expect(await config("set", path, `[sale]\nb = ${value}\nc = ${value}\n`)).toMatchObject(rejected);
+    for (const next of [`a = 2\n[sale]\nb = ${value}\n`, "a = 3\n"])
+      expect(await config("set", path, next)).toMatchObject({ status: 0 });
+    expect(await config("rollback", path, "0", "--format", "toml")).toMatchObject({ status: 0 });
+  },
+);
+
+test.each(["a = 2028-02-29", "a = 2027-01-31T23:00:00-05:00", 'a = "2027-02-30" # 2027-02-30', "2027-02-30 = 1"])(
+  "config set accepts the TOML %s",
+  async (text) => {
+    expect(await config("set", await stored("", "app.toml"), text)).toMatchObject({ status: 0 });
+  },
+);
+
+test.each([
+  ["dir=C:\\users", 2],
+  ["color=\\\n  #fff\\u12", 2],
+  ["color=\\\r\n#fff\\u12", 2],
+  ["dir=C:\\\\users\nname=\\u00e9", 0],
+  ["dir=C:\\\\\n# C:\\users", 0],
+])("config set of the properties %j exits with %i", async (text, status) => {
+  const stderr = status === 0 ? expect.any(String) : expect.stringContaining("malformed \\uXXXX escape");
+  expect(await config("set", await stored("", "app.properties"), text)).toMatchObject({ status, stderr });
 });
 
 test("config rollback and diff reject a number that two versions have, and rollback accepts the mzxid", async () => {

@@ -26,7 +26,6 @@ const config = (...args: readonly string[]): Promise<Called> => call(["config", 
 const textOf = async (path: string): Promise<string> => Buffer.from((await client.get(path)).data ?? []).toString();
 const note = expect.stringMatching(/^kept no history.*--keep/);
 const warning = expect.stringMatching(/^warning: .*Spring.*quorate delete/);
-const rejected = { status: 2, stderr: expect.stringMatching(/Spring.*quorate set.*--keep/) };
 
 async function stored(key: string, text = "INFO"): Promise<string> {
   const path = `/config/app${count++}/${key}`;
@@ -34,18 +33,15 @@ async function stored(key: string, text = "INFO"): Promise<string> {
   return path;
 }
 
-test.each([
-  "logging/level/root",
-  "logging.level/com.acme",
-  "logging/level/io/netty",
-  "logging/level/org",
-  "logging/level/org.a.properties",
-])("config set starts no history for the log level %s", async (key) => {
-  const path = await stored(key);
-  expect(await config("set", path, "WARN")).toMatchObject({ status: 0, stderr: note });
-  expect(await textOf(path)).toBe("WARN");
-  expect(await client.children(parentPath(path))).not.toContain(".history");
-});
+test.each(["logging/level/root", "logging.level/com.acme", "logging/level/org.a.properties", "flags/dark"])(
+  "config set writes %s without a history, and says so",
+  async (key) => {
+    const path = await stored(key);
+    expect(await config("set", path, "WARN")).toMatchObject({ status: 0, stderr: note });
+    expect(await textOf(path)).toBe("WARN");
+    expect(await client.children(parentPath(path))).not.toContain(".history");
+  },
+);
 
 test("config set --wait needs no --keep for a nested value on which a watcher reports", async () => {
   const path = await stored("db/pool", "1");
@@ -67,26 +63,32 @@ test("config set does not write a log level that has another version than --vers
   expect([(await config("set", path, "WARN", "--version=1")).status, await textOf(path)]).toEqual([4, "INFO"]);
 });
 
-test.each([
-  ["starts no history for", "logging/level/root", { status: 0, stderr: note }, "WARN"],
-  ["rejects", "db/root", rejected, "INFO"],
-])("config edit %s %s", async (_result, key, called, text) => {
+test("config edit writes a nested value without a history, and says so", async () => {
   skipWithout("POSIX commands");
-  const path = await stored(key);
+  const path = await stored("db/root");
   vi.stubEnv("VISUAL", "printf WARN >");
-  expect(await config("edit", path)).toMatchObject(called);
-  expect([await textOf(path), await client.children(parentPath(path))]).toEqual([text, ["root"]]);
+  expect(await config("edit", path)).toMatchObject({ status: 0, stderr: note });
+  expect([await textOf(path), await client.children(parentPath(path))]).toEqual(["WARN", ["root"]]);
 });
 
-test.each(["db/http", "logging/level/http"])(
-  "config set rejects %s without --keep, and writes nothing",
-  async (key) => {
-    const path = await stored(key);
-    expect(await config("set", path, "WARN")).toMatchObject(rejected);
-    expect([await textOf(path), await client.children(parentPath(path))]).toEqual(["INFO", ["http"]]);
-    expect(await config("set", path, "INFO", "--if-changed")).toMatchObject({ status: 0 });
-  },
-);
+test("config set keeps the history of a new flag, without a warning, if its directory has a history", async () => {
+  const flags = await stored("flags", "");
+  await config("set", `${flags}/dark`, "true", "--keep=5");
+  for (const text of ["true", "false"])
+    expect(await config("set", `${flags}/search`, text)).toMatchObject({ status: 0, stderr: "" });
+  expect([(await config("rollback", `${flags}/search`, "0")).status, await textOf(`${flags}/search`)]).toEqual([
+    0,
+    "true",
+  ]);
+});
+
+test("config set starts no history in the empty .history that a repair leaves", async () => {
+  const path = await stored("flags/dark");
+  await config("set", path, "true", "--keep=5");
+  await call(["delete", historyPathOf(path), "--recursive"], server);
+  expect(await config("set", path, "false")).toMatchObject({ status: 0, stderr: note });
+  expect(await client.children(parentPath(historyPathOf(path)))).toEqual([]);
+});
 
 test.each([
   ["db/mode", ["--keep=5"]],

@@ -1,16 +1,13 @@
-import { catchNoAuth, historyPathOf, parentPath, reportsPathOf } from "@quorate/core/internal";
+import { catchNoAuth, historyPathOf, parentPath } from "@quorate/core/internal";
 import { type HistoryHazard, historyHazardAt } from "@quorate/inspector/parts";
 import type { Command } from "commander";
 import type { Connected } from "../../cli/command.ts";
-import { UsageError } from "../../cli/exit-status.ts";
 import { safeLine } from "../../cli/safe-text.ts";
 import { commandLine } from "./rollout.ts";
 
 /** What a write's history means for the programs that list the znode's directory. */
 export interface HistoryEffect {
   readonly hazard: HistoryHazard | undefined;
-  /** Call it before the write. @throws UsageError if the write would start a history in a Spring map without `--keep` */
-  readonly assertHarmless: () => void;
   /** Says that the write started no history, or how to delete the history that it started. */
   readonly report: (written: { readonly version: number }) => void;
 }
@@ -24,24 +21,17 @@ export async function historyEffect(
   const { client, out, signal } = run;
   const hazard = await historyHazardAt(client, path, text, { signal });
   const hasKeep = command.getOptionValue("keep") !== undefined;
-  const startsInSpringMap = hazard?.owner === "Spring" && !hazard.isAvoided && !hasKeep;
-  // A ConfigWatcher that reports on this znode has already created the directory, and `--wait` depends on it.
-  const isHarmful =
-    startsInSpringMap && (await catchNoAuth(client.exists(reportsPathOf(path), { signal }))) === undefined;
-  const assertHarmless = (): void => {
-    if (!isHarmful) return;
-    const remedy = "use 'quorate set', or pass --keep once if Spring does not read this directory as a map";
-    throw new UsageError(`a history next to ${path} can keep Spring from starting; ${remedy}`);
-  };
   // Without a hazard, only a note depends on the next request.
-  if (hazard === undefined && (out.isJson || out.isQuiet)) return { hazard, assertHarmless, report: () => {} };
+  if (hazard === undefined && (out.isJson || out.isQuiet)) return { hazard, report: () => {} };
   const directory = parentPath(historyPathOf(path));
   const isFirst = (await catchNoAuth(client.exists(directory, { signal }))) === undefined;
   const report: HistoryEffect["report"] = ({ version }) => {
+    // The user has accepted a history in this directory before.
+    if (hazard?.owner === "Spring" && !hazard.isAvoided && !hasKeep) return;
     const isHarmedAlready = hazard?.harmfulPath === directory && !isFirst;
     if (hazard?.isAvoided && !isHarmedAlready && !hasKeep) {
       if (!out.isJson)
-        out.note(`kept no history, because ${hazard.owner} cannot start with one here; --keep starts one`);
+        out.note(`kept no history, because ${hazard.owner} can fail to start with one here; --keep starts one`);
     } else if (hazard !== undefined) {
       const { owner, harmfulPath } = hazard;
       const repair = safeLine(commandLine(command, ["delete", harmfulPath, "--recursive"]));
@@ -51,5 +41,5 @@ export async function historyEffect(
       out.note(`created ${safeLine(directory)}; ${advice}`);
     }
   };
-  return { hazard, assertHarmless, report };
+  return { hazard, report };
 }

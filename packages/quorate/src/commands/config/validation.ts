@@ -77,13 +77,23 @@ export async function assertReadable(path: string, text: string, format: ConfigF
 
 /**
  * @param what names the text in the message
- * @throws UsageError if the text does not parse, adds ambiguous YAML, or would change the configuration's format without `--format`
+ * @throws UsageError if the text does not parse, adds an ambiguous value, or would change the configuration's format without `--format`
  */
-export async function assertWritable(out: Output, write: ConfigWrite, what = "the text"): Promise<void> {
+export async function assertWritable(
+  out: Output,
+  write: ConfigWrite,
+  what = "the text",
+  isDryRun = false,
+): Promise<void> {
   const { path, stored, text, format } = write;
   const problem = await writeProblem(write);
   if (problem !== undefined) {
-    throw new UsageError(`${what} ${problem.message}${format === undefined ? adviceFor(problem) : ""}`);
+    const advice = format === undefined ? adviceFor(problem) : "";
+    const limit =
+      isDryRun && problem.kind === "ambiguous"
+        ? " (--dry-run does not read the stored document, so every value counts as new)"
+        : "";
+    throw new UsageError(`${what} ${problem.message}${advice}${limit}`);
   }
   if (format === undefined && formatsOfText(stored)[0] === "yaml" && formatsOfText(text)[0] === "json") {
     out.warn(`${safeLine(path)} was yaml and becomes json, which YAML readers accept; --format skips this warning`);
