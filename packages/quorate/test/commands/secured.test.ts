@@ -99,9 +99,11 @@ describe("below a protected znode", () => {
     ["lock /app -- node -v", 125],
     ["lead /app/a -- node -v", 125],
     ["register a --base /app --address h -- node -v", 125],
-  ])("%s exits with %i, names --default-acl and creates nothing", async ([line, status]) => {
+  ])("%s exits with %i, names --default-acl once and creates nothing", async ([line, status]) => {
     const stderr = expect.stringMatching(/\/app is protected.*--default-acl/);
-    expect(await call(line.split(" "), server)).toEqual({ status, stdout: "", stderr });
+    const called = await call(line.split(" "), server);
+    expect(called).toEqual({ status, stdout: "", stderr });
+    expect(called.stderr.match(/is protected/g)).toHaveLength(1);
     expect(await ops.children("/app")).toEqual(["inner"]);
   });
 
