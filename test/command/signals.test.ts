@@ -4,6 +4,7 @@ import { readFile, writeFile } from "node:fs/promises";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { join } from "node:path";
 import { connect } from "@quorate/core";
+import { EmbeddedServer } from "@quorate/testing";
 import { beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { isInstalled } from "../../scripts/environment/packages.mjs";
 import { eventually } from "../support/eventually.ts";
@@ -11,7 +12,7 @@ import { platformHas } from "../support/process/platform.ts";
 import { RunningProcess } from "../support/process/running-process.ts";
 import { contendersAt } from "../support/recipes/lock-queue.ts";
 import { zookeeperForFile } from "../support/zookeeper.ts";
-import { bin, called, QuorateProcess } from "./support/quorate.ts";
+import { bin, called, QuorateProcess, quorate } from "./support/quorate.ts";
 
 let options: { readonly connect: string; readonly cwd: string };
 
@@ -22,7 +23,7 @@ zookeeperForFile(
   { checkLeaks: false },
 );
 
-const waiting = "waiting for the rest of the command's process group";
+const waiting = "waiting for the command's remaining processes";
 
 beforeAll(async () => {
   const worker = `for (const name of ["SIGTERM", "SIGINT", "SIGHUP", "SIGQUIT", "SIGUSR2"]) process.on(name, () => console.log("got", name));
@@ -166,11 +167,175 @@ test("lock stops the worker before the release if a signal has ended only the sc
   expect(await running.result).toMatchObject({ status: 137 });
 });
 
-test("lock kills a worker that ignores SIGTERM after a signal has ended only the script", async () => {
-  const job = ["sh", "-c", "trap '' TERM; sleep 300 & kill -KILL $$"];
-  await using running = new QuorateProcess(["lock", "/stubborn", "--kill-after", "50ms", "--", ...job], options);
-  // The result waits for stdout, which the worker keeps open.
-  expect(await running.result).toMatchObject({ status: 137 });
+/** The shell command of a job's worker, without its script. */
+const workerOf = ({ argv }: { readonly argv: readonly string[] }): string =>
+  `"${process.execPath}" worker.cjs ${argv[2]}`;
+
+/** Deletes the znode of the only holder. */
+async function deleteHolder(path: string, servers = options.connect): Promise<void> {
+  await using client = await connect(servers);
+  await client.delete(`${path}/${(await contendersAt(client, path))[0]}`);
+}
+
+test.each([
+  ["kill 0", 143],
+  ["exit 124", 124],
+  ["exit 137", 137],
+])("lock holds the lock until the worker has finished, without SIGKILL, after '%s'", async (end, status) => {
+  await using client = await connect(options.connect);
+  const job = await createJob();
+  const path = `/ended-${status}`;
+  const args = ["lock", path, "--kill-after", "1ms", "--", "sh", "-c", `${workerOf(job)} & read line; ${end}`];
+  await using running = new QuorateProcess(args, { ...options, isTypedTo: true });
+  using worker = await job.started();
+  running.type("\n");
+  await running.waitForOutput(waiting);
+  expect(await contendersAt(client, path)).toHaveLength(1);
+  worker.finish();
+  expect(await running.result).toMatchObject({ status, stdout: expect.stringContaining("got SIGTERM") });
+});
+
+test("lock does not wait for a background process if the command exits with 255, as ssh does", async () => {
+  const job = await createJob();
+  const script = `${workerOf(job)} >/dev/null 2>&1 & exit 255`;
+  await using running = new QuorateProcess(["lock", "/ssh", "--", "sh", "-c", script], options);
+  using _worker = await job.started();
+  expect(await running.result).toMatchObject({ status: 255 });
+});
+
+describe.skipIf(!platformHas("/proc"))("a worker in another session", () => {
+  const lock = (path: string, script: string): QuorateProcess =>
+    new QuorateProcess(["lock", path, "--kill-after", "50ms", "--", "sh", "-c", script], options);
+
+  test("lock signals, names and awaits it after its script has exited", async () => {
+    const job = await createJob();
+    await using running = lock("/session", `setsid ${workerOf(job)} & wait`);
+    using worker = await job.started();
+    running.kill("SIGTERM");
+    await running.waitForOutput("got SIGTERM");
+    await running.waitForOutput(waiting);
+    worker.finish();
+    const stderr = expect.stringMatching(/also stopping .+ \(pid \d+\).*setsid -f/);
+    expect(await running.result).toMatchObject({ status: 143, stderr });
+  });
+
+  test("lock does not signal it while its script forwards the signal", async () => {
+    const job = await createJob();
+    await using running = lock("/forwards", `trap 'kill -USR2 $!; wait' TERM; setsid ${workerOf(job)} & wait`);
+    using worker = await job.started();
+    running.kill("SIGTERM");
+    await running.waitForOutput("got SIGUSR2");
+    worker.finish();
+    expect((await running.result).stdout).not.toContain("got SIGTERM");
+  });
+
+  test("the supervisor kills it if lock is killed after the script has exited", async () => {
+    const job = await createJob();
+    await using running = lock("/remembered", `setsid ${workerOf(job)} & wait`);
+    using worker = await job.started();
+    running.kill("SIGTERM");
+    await running.waitForOutput(waiting);
+    running.kill("SIGKILL");
+    await worker.exited;
+    expect(await running.result).toMatchObject({ status: "SIGKILL" });
+  });
+
+  test("lock awaits it if the supervisor has stopped its script during a pause", async () => {
+    const job = await createJob();
+    const flags = ["--session-timeout", "6s", "--kill-after", "1h"];
+    const script = `setsid ${workerOf(job)} & wait`;
+    await using running = new QuorateProcess(["lock", "/paused", ...flags, "--", "sh", "-c", script], options);
+    using worker = await job.started();
+    running.kill("SIGSTOP");
+    await running.waitForOutput("got SIGTERM");
+    running.kill("SIGCONT");
+    await running.waitForOutput("stopping the command");
+    running.kill("SIGHUP");
+    await running.waitForOutput("got SIGHUP");
+    worker.finish();
+    expect(await running.result).toMatchObject({ status: 129 });
+  });
+
+  test("lock kills it after the loss of the lock, even if its own parent has exited earlier", async () => {
+    const job = await createJob();
+    await using running = lock("/adopted", `setsid sh -c '(${workerOf(job)} &); sleep 300' & wait`);
+    using worker = await job.started();
+    await deleteHolder("/adopted");
+    await worker.exited;
+    expect(await running.result).toMatchObject({ status: 123 });
+  });
+
+  test("lead kills the server of a nested register after the loss of leadership", async () => {
+    const job = await createJob();
+    const inner = [process.execPath, bin, "register", "nested", "--", ...job.argv];
+    await using running = new QuorateProcess(["lead", "/nested", "--kill-after", "50ms", "--", ...inner], options);
+    using worker = await job.started();
+    await deleteHolder("/nested");
+    await worker.exited;
+    expect(await running.result).toMatchObject({ status: 123 });
+  });
+
+  const asNobody = ["nobody", "-s", "/bin/sh", "-c"];
+
+  test.skipIf(process.getuid?.() !== 0 || spawnSync("su", [...asNobody, "true"]).status !== 0)(
+    "lock kills it under su after the loss of the lock",
+    async () => {
+      const su = ["su", ...asNobody, "trap '' TERM; sleep 300 & echo started; wait"];
+      await using running = new QuorateProcess(["lock", "/su", "--kill-after", "50ms", "--", ...su], options);
+      await running.waitForOutput("started");
+      await deleteHolder("/su");
+      // The result waits for stdout, which the worker keeps open.
+      expect(await running.result).toMatchObject({ status: 123 });
+    },
+  );
+
+  test("lock leaves it running if setsid -f has started it", async () => {
+    const job = await createJob();
+    await using running = lock("/daemon", `setsid -f ${workerOf(job)} >/dev/null 2>&1; echo started; sleep 300`);
+    using _worker = await job.started();
+    await running.waitForOutput("started");
+    running.kill("SIGTERM");
+    expect(await running.result).toMatchObject({ status: 143, stderr: expect.not.stringContaining("stopping") });
+  });
+});
+
+test("lock stops its job after the loss of the lock if stderr is a full pipe", async () => {
+  const job = await createJob();
+  // The lease's deadline, at which the supervisor would stop the job, is after the test's timeout.
+  await using server = await EmbeddedServer.start({ maxSessionTimeoutMs: 600_000 });
+  const flags = ["--connect", server.connectString, "--session-timeout", "10m", "--kill-after", "50ms"];
+  const script = `head -c 1000000 /dev/zero >&2 & ${workerOf(job)} >/dev/null`;
+  const argv = [process.execPath, bin, "lock", "/full", ...flags, "--", "sh", "-c", script];
+  const pipeline = ["-c", 'exec 3<&0; "$@" 2>&1 </dev/null | (read line <&3; cat >/dev/null)', "sh", ...argv];
+  await using running = new RunningProcess("sh", pipeline, { cwd: options.cwd, isTypedTo: true });
+  using worker = await job.started();
+  await deleteHolder("/full", server.connectString);
+  await worker.exited;
+  running.type("\n");
+  expect(await running.result).toMatchObject({ status: 0 });
+});
+
+test("lock runs its job to the end if a preload of Plug'n'Play prints a line in the supervisor", async () => {
+  const [preload, printed] = [join(options.cwd, "preload.cjs"), join(options.cwd, "printed")];
+  const mark = `require("fs").writeFileSync(${JSON.stringify(printed)}, "")`;
+  const code = `process.versions.pnp = "3"; console.log("expired"); if (/supervisor/.test(process.argv[1])) ${mark};`;
+  await writeFile(preload, code);
+  const job = ["sh", "-c", "until [ -e printed ]; do sleep 0.05; done"];
+  const env = { NODE_OPTIONS: `--require ${preload}` };
+  expect(await quorate(["lock", "/preload", "--", ...job], { ...options, env })).toMatchObject({ status: 0 });
+});
+
+test.skipIf(!platformHas("/proc")).each([
+  [
+    "is not UTF-8",
+    "caf\\351",
+    { status: 125, stdout: "", stderr: expect.stringContaining("argument 2 of the command") },
+  ],
+  ["has a replacement character", "\\357\\277\\275", { status: 0, stdout: "\ufffd" }],
+])("lock never changes an argument that %s", async (_, bytes, expected) => {
+  const argv = [process.execPath, bin, "lock", "/bytes", "--connect", options.connect, "--", "printf", "%s"];
+  await using running = new RunningProcess("sh", ["-c", `exec "$@" "$(printf '${bytes}')"`, "sh", ...argv], options);
+  expect(await running.result).toMatchObject(expected);
 });
 
 test.skipIf(!platformHas("/proc"))("lock signals and awaits a worker in another process group", async () => {
@@ -203,7 +368,7 @@ test.skipIf(spawnSync("unshare", [...asInit, "true"]).status !== 0)(
 
 describe.skipIf(!isInstalled("script") || !platformHas("/proc"))("on a terminal", () => {
   const onTerminal = (line: string): RunningProcess =>
-    new RunningProcess("script", ["-qec", `trap : INT; "${process.execPath}" "${bin}" ${line}`, "/dev/null"], {
+    new RunningProcess("script", ["-qec", `trap : INT QUIT; "${process.execPath}" "${bin}" ${line}`, "/dev/null"], {
       cwd: options.cwd,
       env: { QUORATE_CONNECT: options.connect, SHELL: "/bin/sh" },
       isTypedTo: true,
@@ -237,6 +402,39 @@ describe.skipIf(!isInstalled("script") || !platformHas("/proc"))("on a terminal"
   test("lock leaves no worker running after SIGKILL, and spares its pipeline", async () => {
     const job = await createJob();
     await using running = onTerminal(`lock /terminal-killed -- ${job.argv.join(" ")} | (cat; echo piped)`);
+    using worker = await job.started();
+    process.kill(await parentOf(running), "SIGKILL");
+    await worker.exited;
+    expect((await running.result).stdout).toContain("piped");
+  });
+
+  test("lock forwards Ctrl-C to timeout, which has left the process group, and kills its worker on a second signal", async () => {
+    const job = await createJob();
+    await using running = onTerminal(`lock /timeout -- timeout 300 ${workerOf(job)}`);
+    using worker = await job.started();
+    running.type("\x03");
+    await running.waitForOutput("got SIGINT");
+    running.type("\x1c");
+    await worker.exited;
+    expect(await running.result).toMatchObject({ status: 131 });
+  });
+
+  test("lock waits for the worker of a script that timeout has ended", async () => {
+    const job = await createJob();
+    await using running = onTerminal(`lock /timed-out -- timeout 300 ${job.argv.join(" ")}`);
+    using worker = await job.started();
+    // This signal is the timer of `timeout`, which is the script's parent.
+    process.kill(await parentOf(running), "SIGALRM");
+    await running.waitForOutput(waiting);
+    worker.finish();
+    expect(await running.result).toMatchObject({ status: 124 });
+  });
+
+  test("a nested lock leaves no orphaned worker running after SIGKILL of the outer one", async () => {
+    const job = await createJob();
+    const inner = `"${process.execPath}" "${bin}" lock /terminal-inner -- sh -c "(${job.argv.join(" ")} &); sleep 300"`;
+    await writeFile(join(options.cwd, "outer.sh"), `echo "parent $PPID."; exec ${inner}`);
+    await using running = onTerminal("lock /terminal-outer -- sh outer.sh | (cat; echo piped)");
     using worker = await job.started();
     process.kill(await parentOf(running), "SIGKILL");
     await worker.exited;
@@ -291,7 +489,7 @@ describe.skipIf(!isInstalled("script") || !platformHas("/proc"))("on a terminal"
     running.type("\x03");
     await running.waitForOutput(waiting);
     // An early repeat counts as the first Ctrl-C.
-    await eventually(() => /kills it.*\/> /s.test(running.stdout) || running.type("\x03"), { intervalMs: 600 });
+    await eventually(() => /kills them.*\/> /s.test(running.stdout) || running.type("\x03"), { intervalMs: 600 });
     await worker.exited;
     running.type("quit\n");
     expect(await running.result).toMatchObject({ status: 0 });

@@ -34,12 +34,20 @@ test.each([
   "./job --help",
   "./job -- --full",
   "npm run migrate -- --prefix api",
-  "-qn 2 --id -- ./job -q",
   "-n2 --id=x ./job -q",
 ])("lock /l %s fails with status 2 before it connects, and shows the right form", async (line) => {
   const { zxid } = server.snapshot();
   expect(await call(wordsOf(`lock /l ${line}`), server)).toEqual(rejection("lock [options] <path> -- <command...>"));
   expect(server.snapshot().zxid).toBe(zxid);
+});
+
+test.each([
+  ["queue work /q --until-idle --connect host -- ./job", "--until-idle <duration>"],
+  ["lock /l -t -n 2 -- ./job", "-t, --timeout <duration>"],
+  ["lock /l -qn 2 --id -- ./job -q", "--id <text>"],
+])("%s fails with status 2, and names the option that lacks its value", async (line, flags) => {
+  const stderr = `quorate: option '${flags}' argument missing\n`;
+  expect(await call(wordsOf(line), server)).toEqual({ status: 2, stdout: "", stderr });
 });
 
 test.each([

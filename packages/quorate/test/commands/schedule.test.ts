@@ -116,12 +116,15 @@ test("schedule exits with status 127 on the first run if the command is not foun
   expect(await call(args, server)).toMatchObject({ status: 127, stderr: expect.stringContaining("command not found") });
 });
 
-test.skipIf(process.platform === "win32")("schedule exits with status 125 if Node.js has been removed", async () => {
+test.skipIf(process.platform === "win32").each([
+  ["starts the command if its Node.js has been removed", "removed-node", 127, "command not found"],
+  ["exits with status 125 if it cannot start the supervisor", ".", 125, "to supervise the command"],
+])("schedule %s", async (_, node, status, message) => {
   const { execPath } = process;
   onTestFinished(() => void Object.assign(process, { execPath }));
-  process.execPath = join(directory, "removed-node");
-  const result = await call(["schedule", "/unsupervised", "--every", "200ms", "--", "true"], server);
-  expect(result).toMatchObject({ status: 125, stderr: expect.stringContaining("to supervise the command") });
+  process.execPath = join(directory, node);
+  const args = ["schedule", `/supervised-${status}`, "--every", "200ms", "--", join(directory, "no-such-program")];
+  expect(await call(args, server)).toMatchObject({ status, stderr: expect.stringContaining(message) });
 });
 
 test.each([
