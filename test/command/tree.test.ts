@@ -187,6 +187,16 @@ test("import restores the counter and the version in an export of format 7, and 
   expect(path).toBe("/app/log/entry-0000000040");
 });
 
+test("import restores the emptied directory and the world-readable znode in an export of format 8", async () => {
+  const file = join(import.meta.dirname, "../released/data/format-8/tree.export");
+  await using client = await connect(options.connect);
+  await client.create("/shop/settings", "2", { parents: true });
+  await called(["acl", "/shop/settings", "--set", "world:anyone:r,ip:127.0.0.1:rw"], options);
+  expect(await calledJson(["import", file, "--overwrite"], options)).toMatchObject({ created: 1, updated: 1 });
+  const { path } = await client.create("/shop/ids/id-", null, { mode: "persistent-sequential" });
+  expect(path).toBe("/shop/ids/id-0000000050");
+});
+
 test("watch prints one line per event and removes its watch on Ctrl-C", async () => {
   await using client = await connect(options.connect);
   await using watching = new QuorateProcess(["watch", "/a", "--data", "--json"], options);

@@ -37,7 +37,7 @@ const formats = {
   // Each process of a schedule shows its spec in a znode.
   // `tree.export`, which `quorate export` wrote, has `protected`, `counter` and `version`: see test/command/tree.test.ts.
   7: join(import.meta.dirname, "data/format-7"),
-  // A snapshot file has `servers`.
+  // A snapshot file has `servers`. `tree.export` has `public`, and `counter` for an emptied directory.
   8: join(import.meta.dirname, "data/format-8"),
 };
 let server: EmbeddedServer;

@@ -9,11 +9,13 @@ import { type Client, NoAuthError, TooLargeError } from "@quorate/core";
 import { chrootOf, groupBy, joinPath, nextSequence, parentPath } from "@quorate/core/internal";
 import { kafkaNamesDirectory } from "@quorate/inspector/parts";
 import { UsageError } from "./exit-status.ts";
-import { sequenceNumberOf } from "./export-format.ts";
-import { configOf, type ImportStep, isHistory } from "./import-plan.ts";
+import { queueItemAt, sequenceNumberOf } from "./export-format.ts";
+import { configOf, type ImportStep, isHistory, listPaths } from "./import-plan.ts";
 import { safeLine } from "./safe-text.ts";
 
 const maxSteps = 100_000;
+/** For all emptied directories together. Most of them belong to locks, which need no counter. */
+const maxOptionalSteps = 1_000_000;
 const stepsPerTransaction = 250;
 /** The Unix time in September 2001, the first with ten digits. */
 const firstTimestamp = 1_000_000_000;
@@ -32,6 +34,8 @@ export interface Advance {
   /** The value after the import's own writes. */
   readonly from: number;
   readonly to: number;
+  /** The import only warns if it cannot restore this number. */
+  readonly isOptional?: true;
 }
 
 const isReachable = ({ from, to }: Advance): boolean => to - from <= maxSteps;
@@ -56,7 +60,27 @@ export function planNumbers(client: Client, steps: readonly ImportStep[], option
       throw new UsageError(`${problem}; pass --restart-numbers to accept lower numbers; nothing was written`);
     options.warn(problem);
   }
-  return advances.filter(isReachable);
+  const emptied = steps.filter(({ path }) => !children.has(path));
+  return [...advances.filter(isReachable), ...countersOfEmptied(emptied, options.warn)];
+}
+
+/** Nothing shows whether the numbers of an emptied directory were ids or a lock's, so they never stop an import. */
+function countersOfEmptied(steps: readonly ImportStep[], warn: NumberOptions["warn"]): Advance[] {
+  const advances = steps
+    .filter(({ path, stat }) => !isHistory(path) && !stat?.ephemeralOwner)
+    .map(({ path, node, stat }): Advance => {
+      const from = stat === undefined ? 0 : nextSequence(stat);
+      return { kind: "sequence counter", path, from, to: node.counter ?? 0, isOptional: true };
+    })
+    .filter(({ from, to }) => from < to)
+    .sort((a, b) => a.to - a.from - (b.to - b.from));
+  let total = 0;
+  const restored = advances.filter((one) => isReachable(one) && (total += one.to - one.from) <= maxOptionalSteps);
+  if (restored.length < advances.length) {
+    const paths = listPaths(advances.slice(restored.length));
+    warn(`the sequence counter of ${paths} is too high to be restored; if its numbers are ids, they will repeat`);
+  }
+  return restored;
 }
 
 /** @param directory undefined if it is not part of the export, like the parent of the root */
@@ -67,8 +91,8 @@ function countersOf(
   children: readonly ImportStep[],
   warn: NumberOptions["warn"],
 ): Advance[] {
-  // A configuration's history assigns its own numbers.
-  if (isHistory(path)) return [];
+  // A configuration's history assigns its own numbers, and a queue sorts by the age of an item's directory first.
+  if (isHistory(path) || children.some((child) => queueItemAt(child.path) !== undefined)) return [];
   const created = children.filter(({ action }) => action === "created");
   const from = (directory?.stat === undefined ? 0 : nextSequence(directory.stat)) + created.length;
   const upTo = (to: number): Advance => ({ kind: "sequence counter", path, from, to });
@@ -138,7 +162,7 @@ export async function restoreNumbers(
       await restorers[advance.kind](client, advance.path, advance.to, options.signal);
     } catch (error) {
       const isPermanent = error instanceof NoAuthError || error instanceof TooLargeError;
-      const isAccepted = isPermanent && options.restartNumbers === true;
+      const isAccepted = isPermanent && (options.restartNumbers === true || advance.isOptional === true);
       const remedy = isPermanent ? "pass --restart-numbers to accept that" : "repeat the import";
       options.warn(`${nameOf(advance)} is not restored${isAccepted ? "" : `; ${remedy}`}`);
       if (!isAccepted) throw error;

@@ -66,7 +66,7 @@ export async function readSubtree(client: Client, root: string, options: Subtree
 }
 
 /** Compares by components, so that `/a/b` comes before `/a-b`. */
-function inTreeOrder(a: string, b: string): number {
+export function inTreeOrder(a: string, b: string): number {
   const [left, right] = [a.replaceAll("/", "\u0000"), b.replaceAll("/", "\u0000")];
   return left < right ? -1 : left > right ? 1 : 0;
 }

@@ -54,10 +54,11 @@ test("doctor prints the identity and reports a problem if the root is unreadable
   expect(status).toBe(1);
 });
 
-test("export --acl warns on stdout only if the server has hidden the password hashes", async () => {
+test("export --acl prints the export and then fails if the server has hidden the password hashes", async () => {
   expect(await callAs("reader", "export", "/config", "--acl", "--quiet")).toMatchObject({
-    status: 0,
-    stderr: expect.stringContaining("warning: the server hid password hashes"),
+    status: 5,
+    stdout: expect.stringContaining('"nodes"'),
+    stderr: expect.stringContaining("the server hid password hashes"),
   });
   expect(await callAs("reader", "export", "/config")).toMatchObject({ status: 0, stderr: "" });
   expect(await callAs("admin", "export", "/config", "--acl")).toMatchObject({ status: 0, stderr: "" });

@@ -2,6 +2,7 @@ import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { Client } from "@quorate/core";
 import { Mutex } from "@quorate/lock";
+import { Queue } from "@quorate/sync";
 import type { EmbeddedServer } from "@quorate/testing";
 import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
@@ -47,24 +48,57 @@ test.for([
   });
 });
 
-test("export exits with status 4 and keeps the previous file if a znode moves during every walk", async () => {
-  await writeFile(file, "previous");
-  const read = client.get.bind(client);
-  let current = job;
-  let moves = 0;
-  const spy = vi.spyOn(Client.prototype, "getAcl").mockImplementation(async (path: string) => {
-    if (path === current) {
-      current = `${job}${++moves}`;
-      await client.transaction().delete(path).create(current, "1").commit();
-    }
-    return { acl: [], stat: (await read(path)).stat };
+/** Runs `change` before each of the export's reads of an ACL. */
+function beforeEachAcl(change: (path: string) => Promise<unknown>): void {
+  const { getAcl } = Client.prototype;
+  const spy = vi.spyOn(Client.prototype, "getAcl").mockImplementation(async function (this: Client, path) {
+    await change(path);
+    return getAcl.call(this, path);
   });
   onTestFinished(() => spy.mockRestore());
+}
+
+test("export succeeds and has the backlog if a job is put and another is acked before every read", async () => {
+  const queue = new Queue<string>(client, "/app/mail");
+  await queue.put("waiting", { delayMs: 3_600_000 });
+  await queue.put("first");
+  beforeEachAcl(async () => {
+    await queue.put("new");
+    await (await queue.take()).ack();
+  });
+  expect(await call(["export", "/app"], server)).toMatchObject({ status: 0, stdout: expect.stringMatching(/waiting/) });
+});
+
+test.for(["release", "deadLetter"] as const)("export has one copy of an empty job after its %s()", async (move) => {
+  const queue = new Queue(client, "/app/mail", { codec: "bytes" });
+  await queue.put(new Uint8Array());
+  const item = await queue.take();
+  for (let index = 0; index < 70; index++) await client.create(`/app/z/${index}`, null, { parents: true });
+  const moveItem = () => (move === "release" ? item.release({ delayMs: 60_000 }) : item.deadLetter());
+  // The export has read the job under its old name by then.
+  const { stdout } = await exportDuring(
+    () => Promise.all([moveItem(), client.delete("/app/z/9")]),
+    "getAcl",
+    "/app/z/9",
+  );
+  const { nodes } = JSON.parse(stdout) as { nodes: { path: string }[] };
+  const copies = nodes.map(({ path }) => path).filter((path) => path.includes(`-${item.jobId}`));
+  expect(copies).toEqual([expect.stringMatching(move === "release" ? /^mail\/items\/q0-t/ : /^mail\/failed\//)]);
+});
+
+test("export exits with status 4 and keeps the previous file if one job moves before each of its reads", async () => {
+  await writeFile(file, "previous");
+  const retry = { mode: "persistent-sequential" } as const;
+  const prefix = `/app/items/q0-g1-${"a".repeat(18)}-`;
+  await client.create(prefix, "1", retry);
+  beforeEachAcl(async (path) => {
+    if (path.startsWith(prefix)) await client.transaction().delete(path).create(prefix, "1", retry).commit();
+  });
   expect(await call(["export", "/app", "-o", file], server)).toMatchObject({
     status: 4,
-    stderr: expect.stringContaining("stop the writers"),
+    stderr: expect.stringContaining("is retried faster than it can be read"),
   });
-  expect([moves, await readFile(file, "utf8")]).toEqual([4, "previous"]);
+  expect(await readFile(file, "utf8")).toBe("previous");
 });
 
 test("export succeeds with locks, ephemeral znodes and deletions during the walk", async () => {
@@ -76,13 +110,7 @@ test("export succeeds with locks, ephemeral znodes and deletions during the walk
     await client.create("/app/items/member", "1", { mode: "ephemeral" });
     await client.delete(job);
   });
-  // A second walk would find the new locks.
   expect(called).toMatchObject({ status: 0, stdout: expect.not.stringContaining("locks/delayed"), stderr: "" });
-});
-
-test("export does not read the tree again for a new znode if none was deleted during the walk", async () => {
-  const stdout = expect.not.stringContaining("items/b");
-  expect(await exportDuring(() => client.create("/app/items/b", "1"))).toMatchObject({ status: 0, stdout, stderr: "" });
 });
 
 test("export includes a znode that moves between the reads of its new and its old directory", async () => {

@@ -1,7 +1,7 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { ConfigWatcher } from "@quorate/config";
-import { type Client, Permission } from "@quorate/core";
+import type { Client } from "@quorate/core";
 import { Mutex } from "@quorate/lock";
 import { Queue } from "@quorate/sync";
 import type { EmbeddedServer } from "@quorate/testing";
@@ -135,10 +135,10 @@ test.each([
 
 test("import names the znodes that it wrote if it stops midway", async () => {
   await client.create("/t/old", "0", { parents: true });
-  await client.create("/t/fixed", "0", { acl: [{ perms: Permission.read, id: { scheme: "world", id: "anyone" } }] });
-  const file = await exportOf("/t", { fixed: "1", new: "1", old: "1", "new/child": "1" });
+  const file = await exportOf("/t", { new: "1", old: "1", "new/child": "1" });
+  server.failNext({ op: "create2", path: "/t/new/child", when: "before" });
   expect(await quorate("import", file, "--overwrite")).toMatchObject({
-    status: 5,
+    status: 9,
     stderr: expect.stringContaining("stopped after 1 created (/t/new), 1 updated (/t/old)"),
   });
   expect(await client.children("/t/new")).toEqual([]);
