@@ -110,7 +110,10 @@ function needsOf(
     needs.set(path, need);
   };
   for (const path of newPaths) if (path !== "/") add(parentPath(path), "data", create);
-  for (const { path, action } of steps) if (action === "updated") add(path, "data", write);
+  for (const { path, hasHistory } of steps.filter(({ action }) => action === "updated")) {
+    add(path, "data", write);
+    if (hasHistory === true) add(historyPathOf(path), "data", write | create);
+  }
   for (const { kind, path, isOptional } of advances) {
     const purpose = isOptional === true || restartNumbers === true ? "all" : "numbers";
     add(path, purpose, read | (kind === "sequence counter" ? create | remove : write));

@@ -10,7 +10,7 @@ import {
 } from "@quorate/core/internal";
 import { ignoreNoNode } from "@quorate/core/recipe";
 import { CommandError, ExitStatus, UsageError } from "./exit-status.ts";
-import { dataOf, type ExportedNode, type ExportedTree, sizeProblem } from "./export-format.ts";
+import { dataOf, type ExportedNode, type ExportedTree, maxZnodeBytes, sizeProblem } from "./export-format.ts";
 import { safeLine } from "./safe-text.ts";
 import { inBatches } from "./subtree.ts";
 
@@ -22,7 +22,6 @@ export interface PlanOptions {
   /** Overwrite znodes whose data differs. Such znodes are left alone with `skip`, and are an error otherwise. */
   readonly overwrite?: true | undefined;
   readonly skip?: true | undefined;
-  readonly dryRun?: true | undefined;
   readonly signal: AbortSignal;
 }
 
@@ -46,7 +45,7 @@ export async function planImport(client: Client, tree: ExportedTree, options: Pl
   const { root = tree.root, overwrite, skip, signal } = options;
   const pathOf = (node: ExportedNode): string => (node.path === "" ? root : joinPath(root, node.path));
   for (const node of tree.nodes) validatePath(pathOf(node));
-  await client.sync(root, { signal, quorum: options.dryRun !== true });
+  await client.sync(root, { signal, quorum: true });
   const steps = await inBatches(tree.nodes, async (node): Promise<ImportStep> => {
     const path = pathOf(node);
     const stored = await ignoreNoNode(client.get(path, { signal }));
@@ -78,6 +77,11 @@ export async function planImport(client: Client, tree: ExportedTree, options: Pl
     if (step.path === "/") return;
     const head = historyPathOf(step.path);
     step.hasHistory = byPath.has(head) || (await client.exists(head, { signal })) !== undefined;
+    // One transaction writes the value and its copy in the history.
+    if (step.hasHistory && 2 * (dataOf(step.node)?.length ?? 0) > maxZnodeBytes)
+      throw new UsageError(
+        `${safeLine(step.path)} is too large for a configuration with a history; nothing was written`,
+      );
   });
   return steps;
 }

@@ -165,6 +165,19 @@ describe.for(dryAndReal)("import $flags writes nothing", ({ flags }) => {
     expect([status === 0, stderr]).toEqual([false, expect.stringContaining(text)]);
     expect([await client.children("/old"), await textAt("/old/locked")]).toEqual([["locked"], "1"]);
   });
+
+  test.for([
+    { problem: "is read-only", acl: readAcl, data: "2", status: 5 },
+    { problem: "would make the request too large", acl: openAcl, data: "2".repeat(600_000), status: 2 },
+  ])("if a configuration's history $problem", async ({ acl, data, status }) => {
+    await client.create("/old/app", "0");
+    await using config = await ConfigWatcher.open(client, "/old/app", { history: 5 });
+    await config.set(1);
+    await client.setAcl("/old/.history/app", acl);
+    await writeExport({ path: "first", data: "1" }, { path: "app", data });
+    expect(await importTo("/old", "--overwrite", ...flags)).toMatchObject(failure(status, "nothing was written"));
+    expect(await client.exists("/old/first")).toBeUndefined();
+  });
 });
 
 describe("sequence counters", () => {
