@@ -8,12 +8,15 @@ const longElectionSize = 32;
 
 /** A listing of a long election in which no candidate had a higher priority than `priority`. */
 interface Checked {
-  readonly directory: string;
   readonly stat: Stat;
   readonly priority: number;
 }
 
-const lastCheckOf = sessionLocal((): { checked?: Checked | undefined } => ({}));
+/** A session forgets its checks at this many elections, because it may have left them. */
+const maxElections = 1_000;
+
+/** By directory. */
+const lastChecksOf = sessionLocal(() => new Map<string, Checked>());
 
 /**
  * Whether a candidate with a higher priority waits. A session whose candidates lead in turn lists a long election again
@@ -28,15 +31,16 @@ export async function hasHigherCandidate(
   signal: AbortSignal | undefined,
 ): Promise<boolean> {
   const { directory } = queue;
-  const last = lastCheckOf(session);
-  const { checked } = last;
-  if (checked?.directory === directory && checked.priority <= priority) {
+  const lastChecks = lastChecksOf(session);
+  const checked = lastChecks.get(directory);
+  if (checked !== undefined && checked.priority <= priority) {
     const stat = await retryInSession(session, () => session.exists(directory), signal);
     if (stat?.czxid === checked.stat.czxid && nextSequence(stat) === nextSequence(checked.stat)) return false;
-    last.checked = undefined;
+    lastChecks.delete(directory);
   }
   const { children, stat } = await retryInSession(session, () => batched(session).childrenWithStat(directory), signal);
   if (isOutranked(priority, children, queue)) return true;
-  if (children.length > longElectionSize) last.checked = { directory, stat, priority };
+  if (lastChecks.size >= maxElections) lastChecks.clear();
+  if (children.length > longElectionSize) lastChecks.set(directory, { stat, priority });
   return false;
 }

@@ -15,7 +15,8 @@ function connectDistant(connectString: string, count: number, sent: string[] = [
     const session = driver.open(options, events);
     const request = session.request.bind(session);
     session.request = (operation) => {
-      sent.push(operation.op);
+      const isQuestion = operation.op === "multi" && operation.operations.some(({ path }) => path.includes("_check_"));
+      sent.push(isQuestion ? "question" : operation.op);
       return request(operation);
     };
     return session;
@@ -47,6 +48,59 @@ test.for([
       return world.now - start;
     };
     expect((await passAll()) / (await passAll())).toBeLessThan(1.5);
+  }),
+);
+
+const countQuestions = (sent: readonly string[]): number => sent.filter((op) => op === "question").length;
+
+test("40 new clients that join a mutex 15 ms apart ask the leader at most two questions each", () =>
+  simulate(runs(2), async (world) => {
+    const { connectString } = world.ensemble({ members: 1 });
+    await new Mutex(await connect(connectString), "/l").run(() => {});
+    const sent: string[] = [];
+    const use = async (client: Client, index: number): Promise<void> => {
+      await sleep(index * 15);
+      await new Mutex(client, "/l").run(() => sleep(5));
+    };
+    await Promise.all((await connectDistant(connectString, 40, sent)).map(use));
+    expect(countQuestions(sent)).toBeLessThanOrEqual(2 * 40);
+  }));
+
+test("a waiter above a nested lock asks the leader one question, during its wait", () =>
+  simulate(runs(1), async (world) => {
+    const { connectString } = world.ensemble({ members: 1 });
+    const admin = await connect(connectString);
+    await new Mutex(admin, "/l").run(() => {});
+    const lease = await mutex(admin).acquire();
+    await new Mutex(admin, "/l/part").acquire();
+    const sent: string[] = [];
+    const [client] = (await connectDistant(connectString, 1, sent)) as [Client];
+    const waiting = mutex(client).acquire();
+    await sleep(3_000);
+    expect(countQuestions(sent)).toBe(1);
+    await Promise.all([lease.release(), waiting]);
+    expect(countQuestions(sent)).toBe(1);
+  }));
+
+test.for([
+  { kind: "mutex", lockOf: mutex },
+  { kind: "semaphore", lockOf: (client: Client) => new Semaphore(client, "/l", { limit: 1 }) },
+])("five waiters of a $kind that have reconnected ask at most one question after the release", ({ lockOf }) =>
+  simulate(runs(1), async (world) => {
+    const { connectString } = world.ensemble();
+    const [first, second] = connectString.split(",") as [string, string];
+    const admin = await connect(connectString);
+    await (await lockOf(admin).acquire()).release();
+    const lease = await lockOf(admin).acquire();
+    const sent: string[] = [];
+    const clients = await connectDistant(first, 5, sent);
+    const passing = Promise.all(clients.map(async (client) => (await lockOf(client).acquire()).release()));
+    await sleep(2_000);
+    for (const client of clients) client.setServers(second);
+    await sleep(5_000);
+    sent.length = 0;
+    await Promise.all([lease.release(), passing]);
+    expect(countQuestions(sent)).toBeLessThanOrEqual(1);
   }),
 );
 

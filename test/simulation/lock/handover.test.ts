@@ -37,6 +37,7 @@ it.for([
 
 it.for([
   { Recipe: Mutex, waiters: 20, roundTrips: 1 },
+  { Recipe: Mutex, waiters: 1, roundTrips: 1 },
   { Recipe: LeaderLatch, waiters: 20, roundTrips: 2 },
   { Recipe: LeaderLatch, waiters: 1, roundTrips: 2 },
 ])(
@@ -57,6 +58,40 @@ it.for([
       expect(intervalMs / roundTripMs).toBeLessThan(roundTrips + 0.5);
     }),
 );
+
+it("a mutex is free for one round trip between holds of seconds", () =>
+  simulate(runs(1), async (world) => {
+    const starts: number[] = [];
+    const hold = (client: Client): Promise<unknown> =>
+      new Mutex(client, "/lock").run(() => {
+        starts.push(world.now);
+        return sleep(2_500);
+      });
+    await Promise.all((await connectDistant(world, 6, 3)).map(hold));
+    const intervalMs = ((starts[5] as number) - (starts[0] as number)) / 5;
+    expect((intervalMs - 2_500) / roundTripMs).toBeLessThan(1.5);
+  }));
+
+it("a waiter far back in a mutex's queue commits nothing while it waits, or when its predecessor gives up", () =>
+  simulate(runs(1), async (world) => {
+    const [holder, last] = (await connectDistant(world, 2, 3)) as [Client, Client];
+    const leaving = new AbortController();
+    for (const signal of [undefined, undefined, undefined, leaving.signal]) {
+      new Mutex(holder, "/lock").acquire(signal && { signal }).catch(() => {});
+      await sleep(200);
+    }
+    new Mutex(last, "/lock").acquire().catch(() => {});
+    await sleep(200);
+    // These writes replace the holder's heartbeats.
+    const write = async (): Promise<bigint> => (await holder.set("/lock", null)).mzxid;
+    const before = await write();
+    for (let count = 0; count < 10; count++) {
+      if (count === 8) leaving.abort();
+      await sleep(500);
+      await write();
+    }
+    expect((await write()) - before).toBe(12n);
+  }));
 
 it("a reader acquires in one round trip while other readers of its client create their znodes", () =>
   simulate(runs(1), async (world) => {

@@ -29,7 +29,7 @@ interface Question {
   readonly reject: (error: unknown) => void;
 }
 
-const maxDeletes = 256;
+export const maxDeletes = 256;
 
 /** The last operation checks this path below the directory that was just deleted, where no znode can exist. */
 export const dryRunSuffix = "/_check_/x";

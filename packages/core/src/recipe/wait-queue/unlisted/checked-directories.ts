@@ -24,7 +24,7 @@ export class CheckedDirectories {
   readonly #loadedBy: bigint;
   #recent = new Set<string>();
   #older = new Set<string>();
-  readonly #checkedAhead = new Set<string>();
+  readonly #attempted = new Set<string>();
 
   constructor(loadedBy: bigint) {
     this.#loadedBy = loadedBy;
@@ -42,12 +42,14 @@ export class CheckedDirectories {
     this.#recent.add(directory);
   }
 
-  /** False if the directory is known to be complete, or if a waiter has already tried to prove it. */
-  beginCheckAhead(directory: string): boolean {
-    if (this.has(directory) || this.#checkedAhead.has(directory)) return false;
-    if (this.#checkedAhead.size >= generationSize) this.#checkedAhead.clear();
-    this.#checkedAhead.add(directory);
-    return true;
+  /** False if the directory is known to be complete, or if a waiter has already asked the leader about it. */
+  needsEarlyProof(directory: string): boolean {
+    return !this.has(directory) && !this.#attempted.has(directory);
+  }
+
+  recordEarlyProofAttempt(directory: string): void {
+    if (this.#attempted.size >= generationSize) this.#attempted.clear();
+    this.#attempted.add(directory);
   }
 
   /** Whether a directory is younger than the server's snapshot. */

@@ -5,6 +5,6 @@
  * @module
  */
 export { dryRunSuffix } from "./ask-leader.ts";
-export { checkAhead } from "./check-ahead.ts";
 export { checkListing, countUnlisted } from "./check-listing.ts";
+export { proveWhileWaiting } from "./prove-while-waiting.ts";
 export { unlistedPollMs, waitForUnlisted } from "./wait-for-unlisted.ts";

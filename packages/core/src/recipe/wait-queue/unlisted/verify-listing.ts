@@ -100,6 +100,18 @@ function isOwn(session: Session, path: string | undefined): boolean {
   return path !== undefined && coreOf(session).ephemerals.mayOwn(session.chroot.toServer(path));
 }
 
+/**
+ * The children that are not contenders, and their descendants. Each precedes its parent. Undefined if they are too many,
+ * or unreadable.
+ */
+export async function listNested(
+  session: Session,
+  queue: WaitQueue,
+  names: readonly string[],
+): Promise<readonly string[] | undefined> {
+  return (await readTree(session, queue, names, undefined))?.others;
+}
+
 /** The paths below a directory. Each precedes its parent. */
 interface Tree {
   readonly contenders: readonly string[];

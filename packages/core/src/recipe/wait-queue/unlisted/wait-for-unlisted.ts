@@ -12,19 +12,22 @@ export const unlistedPollMs = 1_000;
  * An unlisted znode may not be a contender, and may stay forever. A contender that waits for it therefore joins the queue
  * again from time to time, so that those on other servers get their turn.
  */
-const pollsBeforeGivingWay = 10;
+const pollsBeforeLeaving = 10;
 
 /**
  * Polls while the server omits a znode that may block `node`.
  *
- * @returns any position but "unconfirmed". It is "missing" if the contender has given way.
+ * @returns any position but "unverified". It is "missing" if the contender has left the queue.
  * @throws ServerError; the error that ended the session; the signal's reason
  */
 export async function waitForUnlisted(
   { session, queue, path, name }: QueuedNode,
   tracker: PositionTracker,
   signal: AbortSignal | undefined,
-  { extension, givesWay }: { readonly extension: TimeoutExtension | undefined; readonly givesWay: boolean },
+  {
+    extension,
+    canEnqueueAgain,
+  }: { readonly extension: TimeoutExtension | undefined; readonly canEnqueueAgain: boolean },
 ): Promise<Position> {
   // No handover is in flight, so there is nothing to extend the timeout for.
   extension?.throwIfStarted();
@@ -33,9 +36,9 @@ export async function waitForUnlisted(
     await pause(unlistedPollMs, signal, session.signal);
     signal?.throwIfAborted();
     const position = await tracker.locate(name);
-    if (position.kind !== "unconfirmed") return position;
-    // The session's later calls would overtake a contender that gives way.
-    if (givesWay && polls >= pollsBeforeGivingWay && countContenders(session, queue) <= 1) {
+    if (position.kind !== "unverified") return position;
+    // The session's later calls would overtake a contender that leaves.
+    if (canEnqueueAgain && polls >= pollsBeforeLeaving && countContenders(session, queue) <= 1) {
       await deleteOwnNode(session, path);
       return { kind: "missing" };
     }
