@@ -104,6 +104,23 @@ test.for([
   }),
 );
 
+test("calls that time out in a queue that is too long to check poll its directory only once", () =>
+  simulate(runs(1), async (world) => {
+    const { connectString } = world.ensemble();
+    const admin = await connect(connectString);
+    await (await mutex(admin).acquire()).release();
+    for (let count = 0; count < 300; count++)
+      mutex(admin)
+        .acquire()
+        .catch(() => {});
+    await sleep(2_000);
+    const sent: string[] = [];
+    const [client] = (await connectDistant(connectString, 1, sent)) as [Client];
+    for (let count = 0; count < 5; count++)
+      await expect(mutex(client).acquire({ timeoutMs: 3_000 })).rejects.toMatchObject({ code: "TIMEOUT" });
+    expect(sent.length).toBeLessThanOrEqual(5 * 15);
+  }));
+
 test("50 clients that take worker ids together send at most 40 requests each, and few counts of descendants", () =>
   simulate(runs(2), async (world) => {
     const sent: string[] = [];

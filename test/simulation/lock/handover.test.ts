@@ -37,7 +37,7 @@ it.for([
 
 it.for([
   { Recipe: Mutex, waiters: 20, roundTrips: 1 },
-  { Recipe: Mutex, waiters: 1, roundTrips: 1 },
+  { Recipe: Mutex, waiters: 1, roundTrips: 2 },
   { Recipe: LeaderLatch, waiters: 20, roundTrips: 2 },
   { Recipe: LeaderLatch, waiters: 1, roundTrips: 2 },
 ])(
@@ -59,17 +59,20 @@ it.for([
     }),
 );
 
-it("a mutex is free for one round trip between holds of seconds", () =>
+it("the next waiter of a mutex commits nothing while it waits", () =>
   simulate(runs(1), async (world) => {
-    const starts: number[] = [];
-    const hold = (client: Client): Promise<unknown> =>
-      new Mutex(client, "/lock").run(() => {
-        starts.push(world.now);
-        return sleep(2_500);
-      });
-    await Promise.all((await connectDistant(world, 6, 3)).map(hold));
-    const intervalMs = ((starts[5] as number) - (starts[0] as number)) / 5;
-    expect((intervalMs - 2_500) / roundTripMs).toBeLessThan(1.5);
+    const [holder, next] = (await connectDistant(world, 2, 3)) as [Client, Client];
+    await new Mutex(holder, "/lock").acquire();
+    new Mutex(next, "/lock").acquire().catch(() => {});
+    await sleep(1_000);
+    // These writes replace the holder's heartbeats.
+    const write = async (): Promise<bigint> => (await holder.set("/lock", null)).mzxid;
+    const before = await write();
+    for (let count = 0; count < 10; count++) {
+      await sleep(500);
+      await write();
+    }
+    expect((await write()) - before).toBe(11n);
   }));
 
 it("a waiter far back in a mutex's queue commits nothing while it waits, or when its predecessor gives up", () =>

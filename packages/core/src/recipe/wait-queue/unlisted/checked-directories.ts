@@ -42,7 +42,7 @@ export class CheckedDirectories {
     this.#recent.add(directory);
   }
 
-  /** False if the directory is known to be complete, or if a waiter has already asked the leader about it. */
+  /** False if the directory is known to be complete, or if a waiter has already tried to prove that. */
   needsEarlyProof(directory: string): boolean {
     return !this.has(directory) && !this.#attempted.has(directory);
   }

@@ -2,7 +2,6 @@ import { pause } from "../../../async/abort.ts";
 import type { TimeoutExtension } from "../../../async/timeout-extension.ts";
 import { deleteOwnNode } from "../../cleanup.ts";
 import { countContenders } from "../own-contenders.ts";
-import type { PositionTracker } from "../position-tracker.ts";
 import type { Position, QueuedNode } from "../wait-queue.ts";
 
 /** An unlisted znode has no known name to watch, so a contender checks again after this time. */
@@ -22,7 +21,7 @@ const pollsBeforeLeaving = 10;
  */
 export async function waitForUnlisted(
   { session, queue, path, name }: QueuedNode,
-  tracker: PositionTracker,
+  tracker: { locate(name: string): Promise<Position> },
   signal: AbortSignal | undefined,
   {
     extension,
