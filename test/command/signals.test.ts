@@ -171,6 +171,9 @@ test("lock stops the worker before the release if a signal has ended only the sc
 const workerOf = ({ argv }: { readonly argv: readonly string[] }): string =>
   `"${process.execPath}" worker.cjs ${argv[2]}`;
 
+/** Runs for longer than a job needs to remember a process. */
+const outlastScans = "sleep 2";
+
 /** Deletes the znode of the only holder. */
 async function deleteHolder(path: string, servers = options.connect): Promise<void> {
   await using client = await connect(servers);
@@ -193,6 +196,20 @@ test.each([
   expect(await contendersAt(client, path)).toHaveLength(1);
   worker.finish();
   expect(await running.result).toMatchObject({ status, stdout: expect.stringContaining("got SIGTERM") });
+});
+
+test.skipIf(!platformHas("/proc")).each([
+  ["has fired", "timeout 3", "wait"],
+  ["has fired with --foreground", "timeout --foreground 3", "wait"],
+  ["has passed on status 124 without firing", "timeout 300", `${outlastScans}; exit 124`],
+])("a worker under lock gets one SIGTERM after timeout %s", async (_, timeout, end) => {
+  const job = await createJob();
+  const argv = [...timeout.split(" "), "sh", "-c", `${workerOf(job)} & ${end}`];
+  await using running = new QuorateProcess(["lock", "/one-signal", "--", ...argv], options);
+  using worker = await job.started();
+  await running.waitForOutput(waiting);
+  worker.finish();
+  expect(await running.result).toMatchObject({ status: 124, stdout: "got SIGTERM\n" });
 });
 
 test("lock does not wait for a background process if the command exits with 255, as ssh does", async () => {
@@ -251,7 +268,7 @@ describe.skipIf(!platformHas("/proc"))("a worker in another session", () => {
     running.kill("SIGCONT");
     await running.waitForOutput("stopping the command");
     running.kill("SIGHUP");
-    await running.waitForOutput("got SIGHUP");
+    await running.waitForOutput("got SIGTERM\ngot SIGTERM");
     worker.finish();
     expect(await running.result).toMatchObject({ status: 129 });
   });
@@ -273,6 +290,42 @@ describe.skipIf(!platformHas("/proc"))("a worker in another session", () => {
     await deleteHolder("/nested");
     await worker.exited;
     expect(await running.result).toMatchObject({ status: 123 });
+  });
+
+  test.each(["SIGINT", "SIGHUP"] as const)("lock sends it SIGTERM after %s, which a daemon ignores", async (signal) => {
+    await using running = lock(
+      `/daemon-${signal}`,
+      `setsid sh -c "trap '' INT HUP; echo started; sleep 20; echo survived" & wait`,
+    );
+    await running.waitForOutput("started");
+    running.kill(signal);
+    expect(await running.result).toMatchObject({ stdout: "started\n" });
+  });
+
+  test("lock leaves no worker of a nested lock running after SIGKILL, if a signal has ended its script", async () => {
+    const job = await createJob();
+    const script = `${workerOf(job)} & ${outlastScans}; kill $$`;
+    await using running = lock("/crash", `"${process.execPath}" "${bin}" lock /crash-inner -- sh -c '${script}'`);
+    using worker = await job.started();
+    await running.waitForOutput(waiting);
+    running.kill("SIGKILL");
+    await worker.exited;
+    expect(await running.result).toMatchObject({ status: "SIGKILL" });
+  });
+
+  test.each([
+    ["register", "$PPID"],
+    ["its script", "$$"],
+  ])("lead stops and awaits the server of a nested register after SIGKILL of %s", async (_, pid) => {
+    const job = await createJob();
+    const script = `${workerOf(job)} & ${outlastScans}; kill -KILL ${pid}`;
+    const inner = [process.execPath, bin, "register", "killed", "--", "sh", "-c", script];
+    await using running = new QuorateProcess(["lead", "/register", "--", ...inner], options);
+    using worker = await job.started();
+    await running.waitForOutput("got SIGTERM");
+    await running.waitForOutput(waiting);
+    worker.finish();
+    expect(await running.result).toMatchObject({ status: 137 });
   });
 
   const asNobody = ["nobody", "-s", "/bin/sh", "-c"];
@@ -417,6 +470,40 @@ describe.skipIf(!isInstalled("script") || !platformHas("/proc"))("on a terminal"
     running.type("\x1c");
     await worker.exited;
     expect(await running.result).toMatchObject({ status: 131 });
+  });
+
+  test.each(["SIGINT", "SIGTERM"])("lock does not repeat a %s that timeout has forwarded", async (signal) => {
+    const job = await createJob();
+    await writeFile(join(options.cwd, "timeout.sh"), `echo "parent $PPID."; exec timeout 300 ${job.argv.join(" ")}`);
+    await using running = onTerminal("lock /timeout-once -- sh timeout.sh");
+    using worker = await job.started();
+    if (signal === "SIGINT") running.type("\x03");
+    else process.kill(await parentOf(running), signal);
+    await running.waitForOutput(waiting);
+    worker.finish();
+    expect((await running.result).stdout.match(/got \w+/g)).toEqual([`got ${signal}`]);
+  });
+
+  test("lock forwards Ctrl-C to timeout while its script waits for it", async () => {
+    const job = await createJob();
+    await using running = onTerminal(`lock /inner-timeout -- sh -c 'trap "exit 7" INT; timeout 300 ${workerOf(job)}'`);
+    using worker = await job.started();
+    running.type("\x03");
+    await running.waitForOutput("got SIGINT");
+    worker.finish();
+    expect(await running.result).toMatchObject({ status: 7 });
+  });
+
+  test("lock stops a worker in another session whose parent has exited on Ctrl-C", async () => {
+    const job = await createJob();
+    const script = `setsid ${workerOf(job)} & ${outlastScans}; echo ready; wait`;
+    await using running = onTerminal(`lock /detached -- sh -c '${script}'`);
+    using worker = await job.started();
+    await running.waitForOutput("ready");
+    running.type("\x03");
+    await running.waitForOutput("got SIGTERM");
+    worker.finish();
+    expect(await running.result).toMatchObject({ status: 130 });
   });
 
   test("lock waits for the worker of a script that timeout has ended", async () => {

@@ -43,6 +43,7 @@ test.each([
 
 test.each([
   ["queue work /q --until-idle --connect host -- ./job", "--until-idle <duration>"],
+  ["queue work /q --until-idle -- ./job", "--until-idle <duration>"],
   ["lock /l -t -n 2 -- ./job", "-t, --timeout <duration>"],
   ["lock /l -qn 2 --id -- ./job -q", "--id <text>"],
 ])("%s fails with status 2, and names the option that lacks its value", async (line, flags) => {

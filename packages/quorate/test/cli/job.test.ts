@@ -17,7 +17,9 @@ function stat(pid: number, parent: number, session: number, startTicks = 1): tab
 beforeEach(() => {
   [processes, signalled, hasExited] = [[], [], false];
   vi.spyOn(table, "hasProc").mockReturnValue(true);
-  vi.spyOn(table, "runningProcesses").mockImplementation(() => processes);
+  vi.spyOn(table, "runningProcesses").mockImplementation((isWanted = () => true) =>
+    processes.filter(({ pid }) => isWanted(pid)),
+  );
   vi.spyOn(table, "variableOf").mockReturnValue("");
   vi.spyOn(table, "isStillRunning").mockImplementation(({ pid, startTicks }) =>
     processes.some((one) => one.pid === pid && one.startTicks === startTicks),
@@ -41,6 +43,36 @@ test("signalAll() spares the sessions of other processes that have reused the pi
   expect(signalled).toEqual([-30]);
 });
 
+test.each([
+  ["forgets a process that was a descendant in one scan, as with setsid -f", 1, [-10]],
+  ["remembers a process that was a descendant in two scans", 2, [-10, -20]],
+])("scan() %s", (_, scans, expected) => {
+  const job = jobOf(child, ownSession);
+  processes = [stat(10, 2, 10), stat(20, 10, 20)];
+  for (let count = 0; count < scans; count++) job.scan();
+  processes = [stat(10, 2, 10), stat(20, 1, 20)];
+  job.scan();
+  job.signalAll("SIGKILL");
+  expect(signalled).toEqual(expected);
+});
+
+test("scan() keeps a session in which a new process has replaced all members", () => {
+  const job = jobOf(child, ownSession);
+  hasExited = true;
+  processes = [stat(11, 1, 10)];
+  job.scan();
+  job.signalAll("SIGKILL");
+  expect(signalled).toEqual([-10]);
+});
+
+test("scan() reads a process outside the job only once", () => {
+  const job = jobOf(child, ownSession);
+  processes = [stat(10, 2, 10), stat(30, 1, 30)];
+  for (let count = 0; count < 3; count++) job.scan();
+  const read = vi.mocked(table.runningProcesses).mock.results.map(({ value }) => value);
+  expect(read).toEqual([processes, [processes[0]], [processes[0]]]);
+});
+
 test("signalAll() reaches a child that /proc hides, and its visible descendants", () => {
   processes = [stat(20, 10, 5), stat(6, 2, 5)];
   jobOf(child, sharedGroup).signalAll("SIGKILL");
@@ -61,11 +93,11 @@ test.each([true, false])("a job that has ended stays so if its session's id is r
 });
 
 test.each([
-  ["the group of a child in its own session", ownSession, false, [-10]],
-  ["only a child that shares the group", sharedGroup, false, [10]],
-  ["no process after Ctrl-C on a terminal", sharedGroup, true, []],
-])("stop() without /proc signals %s", (_, scope, isFromTerminal, expected) => {
+  ["the group of a child in its own session", ownSession, undefined, [-10]],
+  ["only a child that shares the group", sharedGroup, undefined, [10]],
+  ["no process after Ctrl-C on a terminal", sharedGroup, "terminal", []],
+] as const)("stop() without /proc signals %s", (_, scope, sender, expected) => {
   vi.mocked(table.hasProc).mockReturnValue(false);
-  jobOf(child, scope).stop("SIGINT", isFromTerminal);
+  jobOf(child, scope).stop("SIGINT", sender);
   expect(signalled).toEqual(expected);
 });

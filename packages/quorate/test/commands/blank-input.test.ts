@@ -52,6 +52,13 @@ describe.each([
   });
 });
 
+test("config set names a remedy for a blank file that erases a JSON document", async () => {
+  const { path } = await client.create("/document", "{}");
+  const { stderr } = await call(["config", "set", path, "--format=text", "--file", await file("")], server);
+  expect(stderr).toContain('pass "" --format text');
+  expect(await call(["config", "set", path, "", "--format", "text"], server)).toMatchObject({ status: 0 });
+});
+
 test.each(["00", "ff", "0000000a", "efbbbf300d0a"])("set stores a file with the bytes %s unchanged", async (hex) => {
   const path = await stored();
   expect(await call(["set", path, "--file", await file(Buffer.from(hex, "hex"))], server)).toMatchObject({ status: 0 });

@@ -43,6 +43,12 @@ test.each(["logging/level/root", "logging.level/com.acme", "logging/level/org.a.
   },
 );
 
+test("config set --json says in its result that it has kept no history, unless --keep starts one", async () => {
+  const path = await stored("flags/dark");
+  expect(JSON.parse((await config("set", path, "a", "--json")).stdout)).toMatchObject({ history: false });
+  expect(JSON.parse((await config("set", path, "b", "--json", "--keep=3")).stdout)).not.toHaveProperty("history");
+});
+
 test("config set --wait needs no --keep for a nested value on which a watcher reports", async () => {
   const path = await stored("db/pool", "1");
   await using watcher = await ConfigWatcher.open(client, path, { report: true });

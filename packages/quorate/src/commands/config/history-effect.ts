@@ -8,6 +8,8 @@ import { commandLine } from "./rollout.ts";
 /** What a write's history means for the programs that list the znode's directory. */
 export interface HistoryEffect {
   readonly hazard: HistoryHazard | undefined;
+  /** Whether the write keeps no history because of the hazard. */
+  readonly isSkipped: boolean;
   /** Says that the write started no history, or how to delete the history that it started. */
   readonly report: (written: { readonly version: number }) => void;
 }
@@ -22,14 +24,15 @@ export async function historyEffect(
   const hazard = await historyHazardAt(client, path, text, { signal });
   const hasKeep = command.getOptionValue("keep") !== undefined;
   // Without a hazard, only a note depends on the next request.
-  if (hazard === undefined && (out.isJson || out.isQuiet)) return { hazard, report: () => {} };
+  if (hazard === undefined && (out.isJson || out.isQuiet)) return { hazard, isSkipped: false, report: () => {} };
   const directory = parentPath(historyPathOf(path));
   const isFirst = (await catchNoAuth(client.exists(directory, { signal }))) === undefined;
+  const isHarmedAlready = hazard?.harmfulPath === directory && !isFirst;
+  const isSkipped = hazard?.isAvoided === true && !isHarmedAlready && !hasKeep;
   const report: HistoryEffect["report"] = ({ version }) => {
     // The user has accepted a history in this directory before.
     if (hazard?.owner === "Spring" && !hazard.isAvoided && !hasKeep) return;
-    const isHarmedAlready = hazard?.harmfulPath === directory && !isFirst;
-    if (hazard?.isAvoided && !isHarmedAlready && !hasKeep) {
+    if (isSkipped) {
       if (!out.isJson)
         out.note(`kept no history, because ${hazard.owner} can fail to start with one here; --keep starts one`);
     } else if (hazard !== undefined) {
@@ -41,5 +44,5 @@ export async function historyEffect(
       out.note(`created ${safeLine(directory)}; ${advice}`);
     }
   };
-  return { hazard, report };
+  return { hazard, isSkipped, report };
 }
