@@ -126,3 +126,21 @@ for (const [role, startsAt] of [
     expect(cluster.scheduleWarnings).toEqual([expect.stringContaining("another process still has the spec")]);
   });
 }
+
+for (const [catchUp, stopsAt, times, outcomes] of [
+  ["latest", 420, [300], ["done"]],
+  ["all", 420, [300], ["done"]],
+  ["none", 420, [], ["skipped"]],
+  ["all", 660, [600], ["done"]],
+] as const) {
+  scenario(
+    `a daily job that moves from 600 s to 300 s has one record with catchUp "${catchUp}" if the old process stops at ${stopsAt} s`,
+    async (cluster, world) => {
+      const old = cluster.start("old", { cron: "10 0 * * *", catchUp });
+      cluster.at(70, () => cluster.start("new", { cron: "5 0 * * *", catchUp }));
+      cluster.at(stopsAt, () => old.kill());
+      await world.run("15m");
+      expect([cluster.times, await cluster.outcomes()]).toEqual([times, outcomes]);
+    },
+  );
+}

@@ -1,4 +1,5 @@
 import { describe, expect, it, vi } from "vitest";
+import { movedRun } from "../src/moved-run.ts";
 import { nextRuns, normalizeSpec, type ScheduleSpec, timesOf } from "../src/spec.ts";
 
 const context = { op: "test", path: "/s" };
@@ -104,6 +105,12 @@ describe("a schedule spec", () => {
     [{ cron: "0 8 ? * 2 *" }, 'may have "?" only as the day or the weekday'],
     [{ cron: "? 3 * * *" }, 'may have "?" only as the day or the weekday'],
     [{ cron: "0 0 3 * * * ?" }, 'may have "?" only as the day or the weekday'],
+    [{ cron: "0 0 12 ? * 2-6 *" }, "write names such as MON-FRI"],
+    [{ cron: "0 15 10 ? * 6L *" }, "write names such as MON-FRI"],
+    [{ cron: "0 15 10 ? * MON,6#3 2030" }, "write names such as MON-FRI"],
+    [{ cron: "0 0 */2 * MON" }, 'write "0 0 */2 * +MON" to require both, or "0 0 1-31/2 * MON" for either'],
+    [{ cron: "0 0 9 1-7 * */7" }, 'write "0 0 9 1-7 * +*/7" to require both, or "0 0 9 1-7 * 0-6/7" for either'],
+    [{ cron: "0 9:00-17:00 * * *" }, 'cron must not contain ":"'],
     [{ cron: "0 0 30 2 *" }, "matches no date"],
   ])("normalizeSpec() rejects %o", (spec, message) => {
     expect(() => normalizeSpec(spec, context)).toThrow(
@@ -129,6 +136,27 @@ describe("a schedule spec", () => {
     },
   );
 
+  it.each([
+    "0 0 12 ? * 1-5",
+    "0 0 12 * * 1-5 *",
+    "0 0 12 ? * FRI#3 *",
+    "0 0 */2 * *",
+    "0 0 ? * */2",
+    "0 0 */2 * +MON",
+    "0 0 1-31/2 * MON",
+    "0 0 9 1-7 * +*/7",
+    "0 0 9 1-7 * 0-6/7",
+  ])("normalizeSpec() accepts the day and the weekday of %s", (cron) => {
+    expect(normalizeSpec({ cron }, context)).toMatchObject({ cron });
+  });
+
+  it.each(["0 0 12 ? * 2-6 *", "0 0 */2 * MON", "0 9:00-17:00 * * *"])(
+    "timesOf() accepts the stored expression %s",
+    (cron) => {
+      expect(() => timesOf({ cron }, context)).not.toThrow();
+    },
+  );
+
   it("nextRuns() accepts a stored spec with an abbreviated time zone and a question mark as the month", () => {
     expect(nextRuns({ cron: "0 9 * * ? *", timeZone: "EST" }, 1)).toHaveLength(1);
   });
@@ -151,4 +179,18 @@ describe("a schedule spec", () => {
       vi.useRealTimers();
     }
   });
+});
+
+it.each([
+  ["0 18 * * *", "0 3 * * *", "UTC", "2026-07-10T03:00Z"],
+  ["0 23 * * *", "0 1 * * *", "Europe/Berlin", "2026-07-09T23:00Z"],
+  ["50 * * * *", "10 * * * *", "UTC", "2026-07-10T12:10Z"],
+  ["0 0 20 * *", "0 0 1 * *", "UTC", "2026-07-01T00:00Z"],
+  ["0 3 * * *", "0 9 * * *", "UTC", undefined],
+  ["0 0 1 * *", "0 0 5 * *", "UTC", undefined],
+  ["0 18 * * *", "0 3,20 * * *", "UTC", undefined],
+  ["0 2,18 * * *", "0 3 * * *", "UTC", undefined],
+])("movedRun() from %s to %s in %s returns %s at 12:30 UTC on 10 July", (from, to, timeZone, expected) => {
+  const old = timesOf({ cron: from, timeZone }, context);
+  expect(movedRun(old, { cron: to, timeZone }, Date.parse("2026-07-10T12:30Z"))).toBe(expected && Date.parse(expected));
 });
