@@ -74,6 +74,8 @@ function isIntegerIPv4(address: string): boolean {
 
 /** A URL parser reads a name whose last label is a number as an IPv4 address. */
 function isHostName(address: string): boolean {
+  // A container's host name is twelve hexadecimal digits, and may have no letter.
+  if (/^\d{12}$/.test(address)) return true;
   const labels = address.replace(/\.$/, "").split(".");
   return labels.every((each) => label.test(each)) && !numeric.test(labels.at(-1) ?? "");
 }

@@ -19,7 +19,7 @@ export interface DispatcherContext {
   readonly pools: OriginPools;
   readonly serverNames: ServerNames;
   readonly profile: HttpProfile | undefined;
-  isFailure(status: number, service: Service): boolean;
+  isFailure(status: number): boolean;
 }
 
 /** What all attempts of one request share. The request keeps `hold` until its last attempt has ended. */
@@ -105,8 +105,8 @@ class Attempt implements Observer {
   }
 
   ended(end: RequestEnd): void {
-    const { context, service, request, hold } = this.#routed;
-    const hasBadStatus = end.status !== undefined && context.isFailure(end.status, service);
+    const { context, request, hold } = this.#routed;
+    const hasBadStatus = end.status !== undefined && context.isFailure(end.status);
     this.#end(outcomeOf(request, end, hasBadStatus));
     hold.release();
   }

@@ -43,7 +43,18 @@ describe("resolve()", () => {
   it("expands {port} to the sslPort if the instance has no other port", () => {
     const uriSpec = parseUriSpec("{scheme}://{address}:{port}");
     expect(hrefOf({ port: undefined, sslPort: 8443, uriSpec })).toBe("https://10.0.0.1:8443/");
-    expect(hrefOf({ sslPort: 8443, uriSpec })).toBe("https://10.0.0.1:8080/");
+  });
+
+  it.each([
+    ["{scheme}://{address}:{port}", {}, "https://10.0.0.1:8443/"],
+    ["{scheme}://{address}:{port}", { scheme: "http" }, "http://10.0.0.1:8080/"],
+    ["{scheme}://{address}:{port}", { variables: { scheme: "wss" } }, "wss://10.0.0.1:8443/"],
+    ["{scheme}://{address}:{port}", { variables: { port: 1 } }, "https://10.0.0.1:1/"],
+    ["https://{address}:{port}", { scheme: "http" }, "https://10.0.0.1:8443/"],
+    ["http://{address}:{port}", {}, "http://10.0.0.1:8080/"],
+    ["https://{address}:{ssl-port}/{port}", {}, "https://10.0.0.1:8443/8080"],
+  ])("expands %s with %o to %s if the instance has both ports", (text, options, href) => {
+    expect(hrefOf({ sslPort: 8443, uriSpec: parseUriSpec(text) }, options)).toBe(href);
   });
 
   it("chooses the port by the requested scheme", () => {
