@@ -44,8 +44,26 @@ export class TestRecord {
   throwFailedAssertion(): void {
     const error = this.#failedAssertion;
     this.#failedAssertion = undefined;
-    if (error !== undefined) throw error;
+    if (error !== undefined) throw withExplanation(error);
   }
+}
+
+const explanation =
+  'TestZooKeeper raises this assertion error, which Quorate has caught in a callback. If the callback throws it on purpose, pass a "logger" option, such as false, to connect().';
+
+/** Changes the error itself, because test runners need its class and its fields to print a diff. */
+function withExplanation(error: Error): Error {
+  const { message, stack = "" } = error;
+  if (stack.includes(explanation)) return error;
+  const explained = `${message}\n\n${explanation}`;
+  // Unlike an assignment, this does not throw for a frozen error.
+  Reflect.set(error, "message", explained);
+  Reflect.set(
+    error,
+    "stack",
+    stack.includes(message) ? stack.replace(message, () => explained) : `${explained}\n${stack}`,
+  );
+  return error;
 }
 
 /** Concurrent tests in this process may use other servers, or other chroots on a shared server. */
