@@ -10,7 +10,8 @@ import { catchNoAuth, historyPathOf, parentPath } from "@quorate/core/internal";
 import { ignoreNoNode } from "@quorate/core/recipe";
 import { aclText } from "./acl-text.ts";
 import { CommandError, ExitStatus } from "./exit-status.ts";
-import { type AclOptions, aclToCreate, temporaryMark } from "./import-acls.ts";
+import { type AclOptions, aclToCreate } from "./import-acls.ts";
+import { temporaryMark } from "./import-mark.ts";
 import type { Advance, NumberOptions } from "./import-numbers.ts";
 import type { ImportStep } from "./import-plan.ts";
 import { assertNotExposed, isProtected } from "./open-znodes.ts";
@@ -67,19 +68,27 @@ export async function planAccess(
   for (const [path, acl] of tops) if (acl === undefined) await assertNotExposed(client, path);
   const grants = grantsOf(probe, tops[0]?.[0] ?? "/");
   const temporaryAcls = new Map<string, readonly Acl[]>();
-  for (const [path, acl] of newAcls) {
-    if (acl === undefined || !isProtected(acl)) continue;
+  const protectedAcls = [...newAcls].flatMap(([path, acl]) => (acl && isProtected(acl) ? [{ path, acl }] : []));
+  await inBatches(protectedAcls, async ({ path, acl }) => {
     const need = needs.get(path) ?? { data: 0, numbers: 0, all: 0 };
     // Also for a leaf, because the server may not know the ACL's scheme.
     await grants(acl, create);
-    if (await grants(acl, need.all)) continue;
+    if (await grants(acl, need.all)) return;
     const temporary = parents.includes(path) ? undefined : await temporaryAcl(acl, need.all, grants);
     if (temporary !== undefined) temporaryAcls.set(path, temporary);
     else {
       const remedy = parents.includes(path) ? "create that znode first" : "import with credentials, as in --auth-file";
       await requireAccess(path, need, (perms) => grants(acl, perms), `its new ACL would not grant it, so ${remedy}`);
     }
-  }
+  });
+  // A repeated import accepts an unreadable znode only if it finds a temporary ACL, such as that of the parent.
+  const unmarked = protectedAcls.filter(
+    ({ path }) => !parents.includes(path) && !temporaryAcls.has(path) && !temporaryAcls.has(parentPath(path)),
+  );
+  await inBatches(unmarked, async ({ path, acl }) => {
+    const temporary = (await grants(acl, read)) ? undefined : await temporaryAcl(acl, read, grants);
+    if (temporary !== undefined) temporaryAcls.set(path, temporary);
+  });
   return { parents, temporaryAcls };
 }
 
@@ -140,7 +149,7 @@ type Grants = (acl: readonly Acl[], perms: number) => Promise<boolean>;
 
 /** Returns a function that tells whether an ACL gives the client all of some permissions, and asks the server once. */
 function grantsOf(probe: PermissionProbe, newPath: string): Grants {
-  const answers = new Map<string, boolean>();
+  const answers = new Map<string, Promise<boolean>>();
   const ask = (acl: readonly Acl[], permission: number): Promise<boolean> =>
     probe.wouldGrant(newPath, acl, permission).catch((error: unknown) => {
       if (!(error instanceof NoNodeError && newPath === "/")) throw error;
@@ -152,9 +161,9 @@ function grantsOf(probe: PermissionProbe, newPath: string): Grants {
   return async (acl, perms) => {
     for (const permission of [read, write, create, remove, admin].filter((one) => (perms & one) !== 0)) {
       const key = JSON.stringify([permission, acl.map(aclText)]);
-      const answer = answers.get(key) ?? (await ask(acl, permission));
+      const answer = answers.get(key) ?? ask(acl, permission);
       answers.set(key, answer);
-      if (!answer) return false;
+      if (!(await answer)) return false;
     }
     return true;
   };

@@ -2,8 +2,10 @@ import { type Acl, type Client, openAcl } from "@quorate/core";
 import { catchNoAuth } from "@quorate/core/internal";
 import { ignoreNoNode } from "@quorate/core/recipe";
 import { aclText, explicitAcl, parsePermissions, parseStoredAcl } from "./acl-text.ts";
+import { enclosingShell } from "./enclosing-shell.ts";
 import { UsageError } from "./exit-status.ts";
 import { dataOf, type ExportedNode, hasHiddenHash } from "./export-format.ts";
+import { isTemporary } from "./import-mark.ts";
 import { conflict, type ImportStep, listPaths } from "./import-plan.ts";
 import { publicAccess } from "./public-access.ts";
 import { inBatches } from "./subtree.ts";
@@ -17,11 +19,8 @@ export interface AclOptions {
   readonly warn: (message: string) => void;
 }
 
-/** An entry that grants nothing. It marks a temporary ACL, so that a repeated import can replace it. */
-export const temporaryMark: Acl = { perms: 0, id: { scheme: "digest", id: "quorate-import:temporary" } };
-
-const isTemporary = (acl: readonly Acl[]): boolean =>
-  acl.some(({ id, perms }) => perms === 0 && id.id.startsWith("quorate-import:"));
+/** A line of the shell has no connection options. */
+const aclOption = (): string => (enclosingShell.getStore() ? "'quorate shell --default-acl'" : "--default-acl");
 
 /** The final ACL of a new znode. Undefined stands for the client's default. */
 export function aclToCreate({ acl }: ExportedNode, options: AclOptions): readonly Acl[] | undefined {
@@ -55,7 +54,7 @@ export async function checkAcls(
   });
   if (exposed.length > 0) {
     const ifPublic = exposed.some(({ node }) => node.acl === undefined)
-      ? ", or accept that with --default-acl read or open"
+      ? `, or accept that with ${aclOption()} read or open`
       : "";
     throw conflict(
       `anyone could read or change the protected data in ${listPaths(exposed)}; protect the destination first with 'quorate acl --set'${ifPublic}`,
@@ -79,13 +78,13 @@ function requireAcls(steps: readonly ImportStep[]): void {
   const marked = steps.filter(({ node }) => node.protected && node.acl === undefined);
   if (marked.length > 0) {
     throw new UsageError(
-      `the export has protected znodes without their ACLs: ${listPaths(marked)}; export with --acl, or import with the option --default-acl (open publishes the data); nothing was written`,
+      `the export has protected znodes without their ACLs: ${listPaths(marked)}; export with --acl, or import with the option ${aclOption()} (open publishes the data); nothing was written`,
     );
   }
   const hidden = steps.filter(({ node }) => hasHiddenHash(node.acl));
   if (hidden.length > 0) {
     throw new UsageError(
-      `the export has hidden password hashes, which would lock the users out of ${listPaths(hidden)}; export with the admin permission, or import with --default-acl; nothing was written`,
+      `the export has hidden password hashes, which would lock the users out of ${listPaths(hidden)}; export with the admin permission, or import with ${aclOption()}; nothing was written`,
     );
   }
 }

@@ -12,6 +12,7 @@ import { UsageError } from "./exit-status.ts";
 import { queueItemAt, sequenceNumberOf } from "./export-format.ts";
 import { configOf, type ImportStep, isHistory, listPaths } from "./import-plan.ts";
 import { safeLine } from "./safe-text.ts";
+import { inBatches } from "./subtree.ts";
 
 const maxSteps = 100_000;
 /** For all emptied directories together. Most of them belong to locks, which need no counter. */
@@ -50,26 +51,44 @@ export function planNumbers(client: Client, steps: readonly ImportStep[], option
   const byPath = new Map(steps.map((step) => [step.path, step]));
   const belowRoot = steps.filter(({ path }) => path !== "/");
   const children = groupBy(belowRoot, ({ path }) => parentPath(path));
+  // The numbers of an unreadable znode are unknown. They matter only if it gets new children.
+  const isPlanned = ({ path }: { readonly path: string }): boolean =>
+    byPath.get(path)?.isUnreadable !== true || (children.get(path) ?? []).some(({ action }) => action === "created");
   const advances = [
     ...[...children].flatMap(([path, below]) => countersOf(client, path, byPath.get(path), below, options.warn)),
     ...steps.flatMap((step) => versionOf(step, byPath)),
-  ].filter(({ from, to }) => from < to);
+  ].filter((one) => one.from < one.to && isPlanned(one));
   for (const advance of advances.filter((one) => !isReachable(one))) {
     const problem = `${nameOf(advance)} cannot be restored to ${advance.to}, because that takes more than ${maxSteps} writes`;
     if (options.restartNumbers !== true)
       throw new UsageError(`${problem}; pass --restart-numbers to accept lower numbers; nothing was written`);
     options.warn(problem);
   }
-  const emptied = steps.filter(({ path }) => !children.has(path));
-  return [...advances.filter(isReachable), ...countersOfEmptied(emptied, options.warn)];
+  const emptied = steps
+    .filter(isPlanned)
+    .filter(({ path, node }) => !hasSequential(children.get(path) ?? [], node.counter ?? 0));
+  return [...advances.filter(isReachable), ...countersOfEmptied(emptied, children, options.warn)];
 }
 
-/** Nothing shows whether the numbers of an emptied directory were ids or a lock's, so they never stop an import. */
-function countersOfEmptied(steps: readonly ImportStep[], warn: NumberOptions["warn"]): Advance[] {
+/** The server cannot have assigned a number above the counter, such as a timestamp. */
+function hasSequential(children: readonly ImportStep[], counter: number): boolean {
+  return children.some(({ path }) => (sequenceNumberOf(path) ?? Number.POSITIVE_INFINITY) <= counter);
+}
+
+/**
+ * An emptied directory has no sequential children left. Nothing shows whether its numbers were ids or a lock's, so they
+ * never stop an import.
+ */
+function countersOfEmptied(
+  steps: readonly ImportStep[],
+  children: ReadonlyMap<string, readonly ImportStep[]>,
+  warn: NumberOptions["warn"],
+): Advance[] {
   const advances = steps
     .filter(({ path, stat }) => !isHistory(path) && !stat?.ephemeralOwner)
     .map(({ path, node, stat }): Advance => {
-      const from = stat === undefined ? 0 : nextSequence(stat);
+      const created = (children.get(path) ?? []).filter(({ action }) => action === "created");
+      const from = (stat === undefined ? 0 : nextSequence(stat)) + created.length;
       return { kind: "sequence counter", path, from, to: node.counter ?? 0, isOptional: true };
     })
     .filter(({ from, to }) => from < to)
@@ -104,10 +123,8 @@ function countersOf(
 
   const recorded = directory?.node.counter;
   if (recorded !== undefined) {
-    // The server cannot have assigned a number above the counter, such as a timestamp.
-    const isSequential = numbersOf(children).some((number) => number <= recorded);
     // New names also sort after low ones that a program chose itself, or if the counter is out of reach.
-    return [afterLow(created), ...(isSequential ? [upTo(recorded)] : [])];
+    return [afterLow(created), ...(hasSequential(children, recorded) ? [upTo(recorded)] : [])];
   }
 
   // Earlier releases record no counter, so the names must tell. A high number counts only in a new znode.
@@ -157,17 +174,26 @@ export async function restoreNumbers(
     version: advanceVersion,
     "configuration version": advanceConfig,
   };
-  for (const advance of advances) {
+  const failures: unknown[] = [];
+  // Never rejects, so that all writes in flight have ended before a failure is reported.
+  const attempt = async (advance: Advance): Promise<void> => {
+    if (failures.length > 0) return;
     try {
       await restorers[advance.kind](client, advance.path, advance.to, options.signal);
     } catch (error) {
+      if (failures.length > 0) return;
       const isPermanent = error instanceof NoAuthError || error instanceof TooLargeError;
       const isAccepted = isPermanent && (options.restartNumbers === true || advance.isOptional === true);
       const remedy = isPermanent ? "pass --restart-numbers to accept that" : "repeat the import";
       options.warn(`${nameOf(advance)} is not restored${isAccepted ? "" : `; ${remedy}`}`);
-      if (!isAccepted) throw error;
+      if (!isAccepted) failures.push(error);
     }
-  }
+  };
+  // Concurrent advances of one znode would add up.
+  await inBatches([...groupBy(advances, ({ path }) => path).values()], async (ofZnode) => {
+    for (const advance of ofZnode) await attempt(advance);
+  });
+  if (failures.length > 0) throw failures[0];
 }
 
 async function advanceCounter(client: Client, path: string, to: number, signal: AbortSignal): Promise<void> {

@@ -1,6 +1,7 @@
 import type { Client, Stat, Znode } from "@quorate/core";
 import {
   assertKeepsValue,
+  catchNoAuth,
   historyName,
   historyPathOf,
   joinPath,
@@ -11,6 +12,7 @@ import {
 import { ignoreNoNode } from "@quorate/core/recipe";
 import { CommandError, ExitStatus, UsageError } from "./exit-status.ts";
 import { dataOf, type ExportedNode, type ExportedTree, maxZnodeBytes, sizeProblem } from "./export-format.ts";
+import { hasTemporaryAcl } from "./import-mark.ts";
 import { safeLine } from "./safe-text.ts";
 import { inBatches } from "./subtree.ts";
 
@@ -29,9 +31,10 @@ export interface PlanOptions {
 export interface ImportStep {
   readonly path: string;
   readonly node: ExportedNode;
-  /** The znode as it was checked; undefined if it is missing. */
+  /** The znode as it was checked; undefined if it is missing or unreadable. */
   readonly stat: Stat | undefined;
   action: ImportAction;
+  readonly isUnreadable?: true;
   /** Whether the update goes through a configuration's history. */
   hasHistory?: boolean;
 }
@@ -39,7 +42,7 @@ export interface ImportStep {
 /**
  * Compares an export with the tree, and writes nothing.
  *
- * @throws InvalidArgumentError on an invalid path, or a value for a recipe's directory; UsageError if a znode is too large; CommandError on a conflict; the errors of any read
+ * @throws InvalidArgumentError on an invalid path, or a value for a recipe's directory; UsageError if a znode is too large; CommandError on a conflict or an unreadable znode; the errors of any read
  */
 export async function planImport(client: Client, tree: ExportedTree, options: PlanOptions): Promise<ImportStep[]> {
   const { root = tree.root, overwrite, skip, signal } = options;
@@ -48,13 +51,15 @@ export async function planImport(client: Client, tree: ExportedTree, options: Pl
   await client.sync(root, { signal, quorum: true });
   const steps = await inBatches(tree.nodes, async (node): Promise<ImportStep> => {
     const path = pathOf(node);
-    const stored = await ignoreNoNode(client.get(path, { signal }));
+    const stored = await ignoreNoNode(catchNoAuth(client.get(path, { signal })));
+    if (stored === "unreadable") return { path, node, stat: undefined, action: "skipped", isUnreadable: true };
     if (stored === undefined) return { path, node, stat: undefined, action: "created" };
     // Servers and tools differ in whether they create an empty root with null.
     const isEmptyRoot = path === "/" && !stored.data?.length && !node.data;
     const action = isEmptyRoot || hasDataOf(stored, node) ? "unchanged" : skip === true ? "skipped" : "updated";
     return { path, node, stat: stored.stat, action };
   });
+  await planUnreadable(client, steps, options);
   const byPath = new Map(steps.map((step) => [step.path, step]));
   skipStoredHistories(steps, byPath);
 
@@ -84,6 +89,20 @@ export async function planImport(client: Client, tree: ExportedTree, options: Pl
       );
   });
   return steps;
+}
+
+/** An unfinished import has completed the znodes that it can no longer read. Otherwise only `skip` accepts them. */
+async function planUnreadable(client: Client, steps: readonly ImportStep[], options: PlanOptions): Promise<void> {
+  const unreadable = steps.filter(({ isUnreadable }) => isUnreadable);
+  if (unreadable.length === 0) return;
+  const readable = steps.filter(({ stat }) => stat !== undefined).map(({ path }) => path);
+  if (await hasTemporaryAcl(client, readable, options.signal)) for (const step of unreadable) step.action = "unchanged";
+  else if (options.skip !== true) {
+    throw new CommandError(
+      `no permission to read ${listPaths(unreadable)}; use an identity that has it, or --skip; nothing was written`,
+      ExitStatus.denied,
+    );
+  }
 }
 
 /** An import creates persistent znodes, which keep these directories from being deleted. */

@@ -138,3 +138,58 @@ test("export includes a znode that moves during the walk, and again while the AC
   onTestFinished(() => spy.mockRestore());
   expect((await exportDuring(() => move(job, "/app/failed/a"))).stdout).toContain('"done/a"');
 });
+
+test.for([
+  { target: "/app/failed/a", data: null },
+  { target: "/app/held/a", data: "1" },
+  { target: "/app/failed/held", data: "1" },
+])("export includes a znode with the data $data that moves to $target", async ({ target, data }) => {
+  const move = () => Promise.all([client.delete(job), client.create(target, data, { parents: true })]);
+  expect((await exportDuring(move)).stdout).toContain(`"${target.slice("/app/".length)}"`);
+});
+
+test("export includes a znode that moves twice, the second time into a leaf with data", async () => {
+  await client.create("/app/worker", "host");
+  const moves = new Map([
+    [job, "/app/failed/a"],
+    ["/app/failed/a", "/app/worker/a"],
+  ]);
+  beforeEachAcl(async (path) => {
+    const target = moves.get(path);
+    if (target !== undefined) await client.transaction().delete(path).create(target, "1").commit();
+  });
+  expect((await call(["export", "/app"], server)).stdout).toContain('"worker/a"');
+});
+
+/** Replaces the only child of a directory before each of the export's reads of that child. */
+async function replaceBeforeEachRead(directory: string, nameOf: (count: number) => string): Promise<void> {
+  let count = 0;
+  await client.create(`${directory}/${nameOf(count)}`, "1", { parents: true });
+  beforeEachAcl(async (path) => {
+    if (!path.startsWith(`${directory}/`)) return;
+    const next = `${directory}/${nameOf(++count)}`;
+    await client.transaction().delete(path).create(next, "1").commit();
+  });
+}
+
+test.for([0, 1_800_000_000])(
+  "export exits with status 8 and names the directory if at-%i is renamed before each of its reads",
+  async (first) => {
+    await writeFile(file, "previous");
+    await replaceBeforeEachRead("/app/checkpoint", (count) => `at-${first + count}`);
+    const incomplete = { status: 8, stderr: expect.stringContaining("/app/checkpoint") };
+    const printed = await call(["export", "/app", "--quiet"], server);
+    expect(printed).toMatchObject({ ...incomplete, stdout: expect.stringContaining('"items/a"') });
+    expect(await call(["export", "/app", "-o", file], server)).toMatchObject(incomplete);
+    expect(await readFile(file, "utf8")).toBe("previous");
+  },
+);
+
+test.for([
+  { directory: "/app/lock", prefix: "a__lock__", digits: 10 },
+  { directory: "/app/keys", prefix: "key-", digits: 43 },
+  { directory: "/app/claims", prefix: "claim-", digits: 1 },
+])("export succeeds if each znode in $directory is gone before its read", async ({ directory, prefix, digits }) => {
+  await replaceBeforeEachRead(directory, (count) => prefix + String(count).padStart(digits, "0"));
+  expect(await call(["export", "/app"], server)).toMatchObject({ status: 0, stderr: "" });
+});

@@ -1,14 +1,17 @@
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { ConfigWatcher } from "@quorate/config";
-import { type Acl, type Client, creatorAcl, digestAcl, openAcl, Permission, readAcl } from "@quorate/core";
+import { type Acl, Client, creatorAcl, digestAcl, openAcl, Permission, readAcl } from "@quorate/core";
 import { Mutex } from "@quorate/lock";
 import { Queue } from "@quorate/sync";
 import type { EmbeddedServer } from "@quorate/testing";
 import fc from "fast-check";
-import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
-import { parseAcl } from "../../src/cli/acl-text.ts";
+import { aclText, parseAcl } from "../../src/cli/acl-text.ts";
+import { commandGroups } from "../../src/cli/command-table.ts";
+import { Output } from "../../src/cli/output.ts";
+import { Interpreter } from "../../src/commands/shell/interpreter.ts";
 import { type Called, call } from "../support/call.ts";
 
 let server: EmbeddedServer;
@@ -52,6 +55,22 @@ describe("protected data", () => {
     expect(await client.exists("/new")).toBeUndefined();
     await client.create("/new/password", "placeholder", { parents: true });
     expect(await importTo("/new", "--overwrite", ...flags)).toMatchObject(failure(4, "anyone could read"));
+  });
+
+  test("import in the shell applies the shell's --default-acl to a marked znode, but not the variable", async () => {
+    await client.create("/old/password", "secret", { acl: creatorAcl });
+    await exportOld();
+    const printed = vi.spyOn(Output.prototype, "failure").mockImplementation(() => {});
+    onTestFinished(() => printed.mockRestore());
+    const importInShell = (words: string[]): Promise<number> => {
+      const options = { connect: server.connectString, defaultAcl: "open", quiet: true } as const;
+      const shell = new Interpreter(options, commandGroups, words);
+      return shell.execute(`import '${file}' /new`).finally(() => shell.close());
+    };
+    expect(await importInShell([])).toBe(2);
+    expect(String(printed.mock.calls[0]?.[0])).toContain("quorate shell --default-acl");
+    expect(await client.exists("/new")).toBeUndefined();
+    expect(await importInShell(["--default-acl", "open"])).toBe(0);
   });
 
   test("import applies QUORATE_DEFAULT_ACL to the znodes that were open", async () => {
@@ -153,6 +172,67 @@ describe("a directory whose ACL forbids creates", () => {
   });
 });
 
+describe("znodes that the command cannot read after their import", () => {
+  const ofOps = [digestAcl("ops", "pw")];
+  const acl = ofOps.map(aclText);
+  const writeSecrets = (rootAcl: readonly Acl[]): Promise<void> =>
+    writeExport(
+      { path: "", data: null, acl: rootAcl.map(aclText) },
+      { path: "a", data: "1", acl },
+      { path: "ids", data: null, acl, counter: 7 },
+      { path: "ids/id-0000000003", data: "2", acl },
+      { path: "z", data: "3", acl },
+    );
+
+  test.for([
+    { root: "protected", rootAcl: ofOps, method: "create", at: "/new/z" },
+    { root: "protected", rootAcl: ofOps, method: "setAcl", at: "/new" },
+    { root: "protected", rootAcl: ofOps, method: "setAcl", at: "/new/ids" },
+    { root: "open", rootAcl: openAcl, method: "create", at: "/new/ids" },
+    { root: "open", rootAcl: openAcl, method: "setAcl", at: "/new/z" },
+  ] as const)("import can be repeated after $method($at) fails in a $root root", async ({ rootAcl, method, at }) => {
+    vi.stubEnv("QUORATE_AUTH", "digest:other:pw");
+    await writeSecrets(rootAcl);
+    const original = Client.prototype[method];
+    const spy = vi.spyOn(Client.prototype, method).mockImplementation(function (this: Client, ...args: unknown[]) {
+      return args[0] === at ? Promise.reject(new Error("stopped")) : Reflect.apply(original, this, args);
+    });
+    const failed = await importTo("/new").finally(() => spy.mockRestore());
+    expect([failed, await importTo("/new")]).toMatchObject([failure(8, "stopped"), { status: 0 }]);
+    const below = ["/new/a", "/new/ids", "/new/ids/id-0000000003", "/new/z"];
+    expect(await Promise.all(["/new", ...below].map(aclAt))).toEqual([rootAcl, ...below.map(() => ofOps)]);
+    expect(await append("/new/ids")).toBe("/new/ids/id-0000000007");
+  });
+
+  test("import skips and names them only with --skip, if no import is unfinished", async () => {
+    await client.create("/old/a", "other", { acl: ofOps });
+    await writeExport({ path: "a", data: "1", acl }, { path: "b", data: "2", acl });
+    expect(await importTo("/old", "--overwrite")).toMatchObject(failure(5, "/old/a"));
+    expect(await importTo("/old", "--skip")).toMatchObject(failure(0, "/old/a"));
+    expect([await textAt("/old/a"), await textAt("/old/b")]).toEqual(["other", "2"]);
+  });
+});
+
+test.for([
+  { work: "restores the counters", nodeOf: () => ({ counter: 1 }) },
+  { work: "checks the ACLs", nodeOf: (name: string) => ({ acl: [aclText(digestAcl(name, "pw"))] }) },
+])("import $work of 20 znodes concurrently", async ({ nodeOf }) => {
+  const names = Array.from({ length: 20 }, (_, index) => `n${index}`);
+  await writeExport(...names.map((path) => ({ path, data: null, ...nodeOf(path) })));
+  const prototype: ReturnType<Client["transaction"]> = Object.getPrototypeOf(client.transaction());
+  const { commit } = prototype;
+  let inFlight = 0;
+  let roundTrips = 0;
+  const spy = vi.spyOn(prototype, "commit").mockImplementation(function (this: typeof prototype, options) {
+    if (inFlight++ === 0) roundTrips++;
+    return commit.call(this, options).finally(() => inFlight--);
+  });
+  onTestFinished(() => spy.mockRestore());
+  expect(await importTo("/old")).toMatchObject(silent);
+  expect(spy.mock.calls.length).toBeGreaterThanOrEqual(20);
+  expect(roundTrips).toBeLessThan(10);
+});
+
 describe.for(dryAndReal)("import $flags writes nothing", ({ flags }) => {
   test.for([
     { node: { path: "locked", data: "2" }, text: "no permission to write /old/locked" },
@@ -188,6 +268,13 @@ describe("sequence counters", () => {
   }
 
   test("import restores the counter of an emptied directory", async () => {
+    await emptyAt(50);
+    expect(await importTo("/new")).toMatchObject(silent);
+    expect(await append("/new")).toBe("/new/id-0000000050");
+  });
+
+  test.for(["README", "at-1800000000"])("import restores the counter of a directory with only %s", async (name) => {
+    await client.create(`/old/${name}`, "x");
     await emptyAt(50);
     expect(await importTo("/new")).toMatchObject(silent);
     expect(await append("/new")).toBe("/new/id-0000000050");
