@@ -25,7 +25,7 @@ export function deadLettersOf(client: Client, path: string): FailedItems<unknown
   return new Queue(client, path, { codec: "bytes" }).failed;
 }
 
-/** @throws BadVersionError if the item is gone. `delete()` would succeed, although the item may have been retried. */
+/** @throws BadVersionError if the item is gone, because it may have been retried */
 export async function discardOne(context: QueueContext, path: string, id: string, options: CallOptions): Promise<void> {
   const { client } = context;
   const op = "discard-failed-item";
@@ -36,8 +36,8 @@ export async function discardOne(context: QueueContext, path: string, id: string
     isListed && czxid !== undefined ? await client.exists(joinPath(path, `failed/${name}`), options) : undefined;
   if (stat !== undefined && hex(stat.czxid) !== czxid) throw conflict(op, path, "another item has its name by now");
   // Also validates the id.
-  await deadLettersOf(client, path).delete(id, options);
-  if (!isListed) throw conflict(op, path, itemGone);
+  const isDeleted = await deadLettersOf(client, path).delete(id, options);
+  if (!isListed || !isDeleted) throw conflict(op, path, itemGone);
 }
 
 /** @throws ChangeRefusedError after the other items were retried, if an item's key is taken */
@@ -50,7 +50,7 @@ export async function retryAll(
   const op = "retry-failed-items";
   const failed = deadLettersOf(context.client, path);
   const items = await select(op, context, path, selection, options);
-  return applyToEach({ op, path, verb: "retried" }, items, (id) => failed.retry(id, options));
+  return applyToEach({ op, path, verb: "retried" }, items, (id) => failed.retry(id, options).then(() => true));
 }
 
 export async function discardAll(
@@ -95,11 +95,14 @@ async function namesIn(client: Client, queue: string, options: CallOptions): Pro
   return new Set(await quorumRead(client, path, options, () => ignoreNoNode(client.children(path, options))));
 }
 
-/** @throws ChangeRefusedError with the numbers of items, if `apply` succeeded for only some of them */
+/**
+ * @param apply resolves with false, or rejects with NoNodeError, if the item is gone
+ * @throws ChangeRefusedError with the numbers of items, if `apply` succeeded for only some of them
+ */
 async function applyToEach(
   { op, path, verb }: { readonly op: string; readonly path: string; readonly verb: string },
   items: readonly string[],
-  apply: (id: string) => Promise<void>,
+  apply: (id: string) => Promise<boolean>,
 ): Promise<void> {
   let [done, taken, gone] = [0, 0, 0];
   const errors: Error[] = [];
@@ -109,7 +112,8 @@ async function applyToEach(
     else errors.push(error);
   };
   for (let start = 0; start < items.length && errors.length === 0; start += concurrentItems) {
-    await Promise.all(items.slice(start, start + concurrentItems).map((item) => apply(item).then(() => done++, count)));
+    const batch = items.slice(start, start + concurrentItems);
+    await Promise.all(batch.map((item) => apply(item).then((isApplied) => (isApplied ? done++ : gone++), count)));
   }
   if (done === items.length) return;
   const unknown = errors.filter(hasUnknownOutcome);

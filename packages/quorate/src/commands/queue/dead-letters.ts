@@ -87,6 +87,7 @@ async function retryAll(
  * Returns the ids for which `apply` succeeded. Skips items that another process has handled first.
  *
  * @param done the past participle, such as `requeued`
+ * @param apply resolves with false, or rejects with NoNodeError, if the item is gone
  * @throws after all writes in flight have ended, an error that names the items that were handled
  */
 async function applyToEach(
@@ -94,13 +95,15 @@ async function applyToEach(
   ids: readonly string[],
   done: string,
   concurrency: number,
-  apply: (id: string) => Promise<void>,
+  apply: (id: string) => Promise<boolean | void>,
 ): Promise<readonly string[]> {
   const applied: string[] = [];
   for (let start = 0; start < ids.length; start += concurrency) {
     const batch = ids.slice(start, start + concurrency);
     const results = await Promise.allSettled(batch.map(apply));
-    applied.push(...batch.filter((_, index) => results[index]?.status === "fulfilled"));
+    applied.push(
+      ...batch.filter((_, index) => results[index]?.status === "fulfilled" && results[index].value !== false),
+    );
     const errors = results.map((result): unknown => (result.status === "rejected" ? result.reason : undefined));
     const unknown = batch.filter((_, index) => hasUnknownOutcome(errors[index]));
     const cause =
