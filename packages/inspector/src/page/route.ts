@@ -24,7 +24,9 @@ function current(): Route {
   const [, name = "", path = ""] = /^#(\w*)([^?]*)/.exec(location.hash) ?? [];
   const view = Object.hasOwn(views, name) ? (name as View) : "now";
   try {
-    return { view, ...(path !== "" && { path: path.split("/").map(decodeURIComponent).join("/") }) };
+    // A typed URL may end with a slash.
+    const names = path.split("/").filter((one) => one !== "");
+    return { view, ...(path !== "" && { path: `/${names.map(decodeURIComponent).join("/")}` }) };
   } catch {
     return { view };
   }

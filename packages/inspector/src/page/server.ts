@@ -9,11 +9,18 @@ export class ConflictError extends Error {}
 
 class RequestError extends Error {
   readonly outcome: ErrorBody["outcome"];
+  /** Undefined if the response did not come from the inspector. */
+  readonly code: string | undefined;
 
-  constructor(message: string, outcome: ErrorBody["outcome"]) {
+  constructor(message: string, outcome: ErrorBody["outcome"], code?: string) {
     super(message);
     this.outcome = outcome;
+    this.code = code;
   }
+}
+
+export function hasCode(error: unknown, code: string): boolean {
+  return error instanceof RequestError && error.code === code;
 }
 
 export function isOutcomeUnknown(error: unknown): boolean {
@@ -62,7 +69,7 @@ async function fetchJson<Body>(address: string, options?: RequestInit): Promise<
   if (response.ok && body !== undefined) return body as Body;
   const error = (body as Failed | undefined)?.error;
   if (error?.code === "BAD_VERSION") throw new ConflictError(error.message);
-  if (error?.message !== undefined) throw new RequestError(error.message, error.outcome);
+  if (error?.message !== undefined) throw new RequestError(error.message, error.outcome, error.code);
   // A proxy may have given up on a request that the inspector has completed.
   const isRejected = response.status >= 400 && response.status < 500;
   throw new RequestError(messageOf(response, text), isRejected ? undefined : "unknown");

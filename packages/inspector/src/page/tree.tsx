@@ -1,6 +1,6 @@
 import { useSignal } from "@preact/signals";
 import type { JSX } from "preact";
-import { useRef } from "preact/hooks";
+import { useEffect, useRef } from "preact/hooks";
 import type { TreePage, ZnodeView } from "../view.ts";
 import { beat } from "./clock.ts";
 import { counted, formatBytes } from "./format.ts";
@@ -8,7 +8,7 @@ import { prettyPrint } from "./json-text.ts";
 import { type Loaded, useLoaded } from "./loaded.ts";
 import { PathLink, SearchField, Time } from "./parts.tsx";
 import { linkTo, route, search } from "./route.ts";
-import { isOutcomeUnknown, server } from "./server.ts";
+import { hasCode, isOutcomeUnknown, server } from "./server.ts";
 import { root } from "./state.ts";
 
 /** Shows one znode: its breadcrumbs, children and data. */
@@ -23,15 +23,32 @@ export function Tree(): JSX.Element {
         <SearchField label="Search znodes by name or path" />
       </div>
       {search.text.value.trim() === "" ? (
-        <div class="halves">
-          <Children key={path} path={path} />
-          <Znode key={`data ${path}`} path={path} />
-        </div>
+        <Contents key={path} path={path} />
       ) : (
         <Found text={search.text.value.trim()} />
       )}
     </>
   );
+}
+
+function Contents({ path }: { readonly path: string }): JSX.Element {
+  const { value, failure } = useRefreshed(path, (signal) => loadZnode(path, signal));
+  if (value.value === "missing") return <p class="muted">{path} does not exist.</p>;
+  return (
+    <div class="halves">
+      <Children path={path} />
+      <Znode znode={value.value} failure={failure.value} />
+    </div>
+  );
+}
+
+async function loadZnode(path: string, signal: AbortSignal): Promise<ZnodeView | "missing"> {
+  try {
+    return await server.znode(path, signal);
+  } catch (error) {
+    if (hasCode(error, "NO_NODE")) return "missing";
+    throw error;
+  }
 }
 
 /** Breadcrumbs from the inspected subtree's root to a znode. */
@@ -91,17 +108,33 @@ async function loadPages(path: string, count: number, signal: AbortSignal): Prom
   return pages;
 }
 
+/** How the user left a list of children. It is kept in the entry of the browser's history, for Back. */
+interface ListState {
+  readonly pages: number;
+  readonly scrollY: number;
+}
+
 function Children({ path }: { readonly path: string }): JSX.Element {
-  const count = useSignal(1);
+  const left = useRef(history.state as ListState | null).current;
+  const count = useSignal(left?.pages ?? 1);
   const { value, failure } = useRefreshed(`${path} ${count.value}`, (signal) => loadPages(path, count.value, signal));
   const pages = value.value ?? [];
   const children = pages.flatMap((page) => page.children);
+  const isLoaded = pages.length > 0;
+  useEffect(() => {
+    if (!isLoaded) return undefined;
+    if (left !== null) scrollTo(0, left.scrollY);
+    // A click precedes the navigation, after which the entry can no longer be changed.
+    const save = (): void => history.replaceState({ pages: count.value, scrollY } satisfies ListState, "");
+    addEventListener("click", save);
+    return () => removeEventListener("click", save);
+  }, [isLoaded]);
   return (
     <section aria-labelledby="children-title">
       <h2 id="children-title">Children</h2>
       {failure.value !== undefined && <p class="trouble pinned">{failure.value}</p>}
       {pages.length > 0 && children.length === 0 && <p class="muted">No children.</p>}
-      <ul class="rows children">
+      <ul class="rows children paged">
         {children.map(({ name, children: below, bytes }) => (
           <li key={name}>
             <a class="path" href={linkTo("tree", `${path === "/" ? "" : path}/${name}`)}>
@@ -122,13 +155,16 @@ function Children({ path }: { readonly path: string }): JSX.Element {
   );
 }
 
-function Znode({ path }: { readonly path: string }): JSX.Element {
-  const { value, failure } = useRefreshed(path, (signal) => server.znode(path, signal));
-  const znode = value.value;
+interface ZnodeProps {
+  readonly znode: ZnodeView | undefined;
+  readonly failure: string | undefined;
+}
+
+function Znode({ znode, failure }: ZnodeProps): JSX.Element {
   return (
     <section class="znode" aria-labelledby="znode-title">
       <h2 id="znode-title">Data</h2>
-      {failure.value !== undefined && <p class="trouble">{failure.value}</p>}
+      {failure !== undefined && <p class="trouble">{failure}</p>}
       {znode !== undefined && (
         <>
           <Data znode={znode} />
