@@ -17,8 +17,10 @@ const thresholds = ["--stalled-after", "1s", "--blocked-after", "1s"];
 /** The operator's terminal names another tree, so a command works only if it has the servers too. */
 const elsewhere = `${connectString}/elsewhere`;
 
+const quotedCommand = /'(quorate(?:\\.|[^'\\])*)'/g;
+
 function commandsIn(text: string): string[] {
-  return Array.from(text.matchAll(/'(quorate(?:\\.|[^'\\])*)'/g), ([, line = ""]) => line);
+  return Array.from(text.matchAll(quotedCommand), ([, line = ""]) => line);
 }
 
 /** Runs a line in a shell, and confirms any question. */
@@ -61,7 +63,8 @@ describe.skipIf(!hasChromium)("each command that the page and quorate check advi
       const { problems } = JSON.parse(stdout) as { problems: { code: string; advice: string }[] };
       return problems.find((problem) => problem.code === code)?.advice;
     });
-    await ui.page.getByRole("region", { name: "Problems" }).getByText(advice, { exact: true }).waitFor();
+    const shown = advice.replace(quotedCommand, "$1Copy");
+    await ui.page.getByRole("region", { name: "Problems" }).getByText(shown, { exact: true }).waitFor();
     return commandsIn(advice);
   }
 
@@ -116,9 +119,9 @@ describe.skipIf(!hasChromium)("each command that the page and quorate check advi
     }
     const group = ui.page.locator(".problem-group", { hasText: "Blocked locks" });
     for (const at of paths) await group.getByRole("link", { name: at }).waitFor();
-    const rows = await group.getByRole("listitem").allInnerTexts();
-    expect(rows.map((row) => commandsIn(row).length)).toEqual([2, 2]);
-    expect(commandsIn(await group.innerText())).toHaveLength(4);
+    const rows = await group.getByRole("listitem").all();
+    expect(await Promise.all(rows.map((row) => row.locator("code").count()))).toEqual([2, 2]);
+    expect(await group.locator("code").count()).toBe(4);
   });
 
   test("queue list shows the dead letters and the claimed items", async () => {
@@ -170,7 +173,7 @@ describe.skipIf(!hasChromium)("each command that the page and quorate check advi
     await client.delete(path);
     await ui.open("Configuration");
     await ui.page.getByRole("navigation", { name: "Configurations" }).getByRole("link", { name: path }).click();
-    await outputOf(...commandsIn(await ui.page.getByText("The znode was deleted").innerText()));
+    await outputOf(await ui.page.getByText("The znode was deleted").locator("code").innerText());
     await client.sync(path, { quorum: true });
     expect(Buffer.from((await client.get(path)).data ?? []).toString()).toBe("2");
   });

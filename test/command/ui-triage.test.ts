@@ -79,7 +79,7 @@ describe.skipIf(!hasChromium)("quorate ui with 100 problems", () => {
 
   test("links a problem to its row beyond the first rows, and names the row's buttons", async () => {
     await filter("");
-    await problems().getByText("“Request release”").waitFor();
+    await problems().getByText("“Request release”").first().waitFor();
     const group = problems().locator(".problem-group", { hasText: "“Retry all” or “Discard all”" });
     await press(group, "Show 37 more");
     await group.getByRole("link", { name: "mail-39" }).click();

@@ -412,7 +412,7 @@ describe("checkTree()", () => {
     await lead(app, "/leaders/billing");
     await app.close();
     const { problems } = await checkTree(client, "/", { confirmMs: 0 });
-    expect(problems).toMatchObject([{ advice: expect.stringContaining("failing callback") }]);
+    expect(problems).toMatchObject([{ advice: [expect.stringContaining("failing callback")] }]);
   });
 
   test("leaves no znode behind, and uses the local clock without write permission", async () => {

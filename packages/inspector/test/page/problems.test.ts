@@ -14,6 +14,6 @@ test.for([
     [failed, overdue, overdue],
   ],
 ] as const)("problemsByKind counts the affected items in %j", ([summaries, found]) => {
-  problems.value = found.map((problem, index) => ({ ...problem, path: `/${index}`, message: "", advice: "" }));
+  problems.value = found.map((problem, index) => ({ ...problem, path: `/${index}`, message: "", advice: [] }));
   expect(problemsByKind[found[0].kind].value).toEqual(summaries);
 });

@@ -1,5 +1,5 @@
 import { nodeName, parentPath } from "@quorate/core/internal";
-import { shownCommand } from "../../command-line.ts";
+import { type Advice, command } from "../../advice.ts";
 import type { LockItem, Participant } from "../../view.ts";
 import { identityOf } from "../layouts/participant.ts";
 import { type Condition, counted, type DiagnosisContext, lastDeletion } from "./condition.ts";
@@ -30,18 +30,23 @@ export function lockConditions(lock: LockItem, context: DiagnosisContext): Condi
 }
 
 /** Only the holder of a mutex receives release requests. `--holder` spares a successor, and a semaphore's other holders. */
-function adviceFor({ path, type, holders }: LockItem, holder: Participant): string {
+function adviceFor({ path, type, holders }: LockItem, holder: Participant): Advice {
   // A writer waits for every reader.
   const isShared = type === "read-write" && holders.some(({ session }) => session !== holder.session);
   const unlock = ["unlock", path, ...(isShared ? [] : ["--holder", holder.session])];
-  const force = shownCommand([...unlock, "--force"]);
+  const force = command([...unlock, "--force"]);
   const risk = "may still be working when the next one starts";
   if (isShared) {
-    return `Check whether the holders are stuck, and stop their processes if so. ${force} takes the lock from all of them, but a holder ${risk}.`;
+    const check = "Check whether the holders are stuck, and stop their processes if so. ";
+    return [check, force, ` takes the lock from all of them, but a holder ${risk}.`];
   }
-  const request =
-    type === "mutex" && holder.asked !== true ? ` ${shownCommand(unlock)} asks it to release the lock.` : "";
-  return `Check whether the holder is stuck.${request} If it does not release the lock, stop its process. ${force} takes the lock from it, but the holder ${risk}.`;
+  return [
+    "Check whether the holder is stuck. ",
+    ...(type === "mutex" && holder.asked !== true ? [command(unlock), " asks it to release the lock. "] : []),
+    "If it does not release the lock, stop its process. ",
+    force,
+    ` takes the lock from it, but the holder ${risk}.`,
+  ];
 }
 
 /** A holder's znode shows only when it joined the wait queue. The hold began when its predecessor was deleted. */

@@ -1,6 +1,6 @@
 import { joinPath } from "@quorate/core/internal";
 import { parseItemName } from "@quorate/sync";
-import { shownCommand } from "../../command-line.ts";
+import { type Advice, command } from "../../advice.ts";
 import type { QueueItem } from "../../view.ts";
 import { foreignQueuePathOf } from "../layouts/foreign-queue.ts";
 import { type Condition, counted, type DiagnosisContext, lastDeletion } from "./condition.ts";
@@ -14,7 +14,7 @@ export function failedItems({ path, failedCount }: QueueItem): Condition[] {
       count: failedCount,
       summary: `${failedCount} failed`,
       message: counted(failedCount, "failed item"),
-      advice: `Read the reasons with ${shownCommand(["queue", "list", path])}, then retry or discard the items.`,
+      advice: ["Read the reasons with ", command(["queue", "list", path]), ", then retry or discard the items."],
     },
   ];
 }
@@ -26,8 +26,8 @@ export function unknownZnodes({ path }: QueueItem, { tree }: DiagnosisContext): 
   if (count === 0) return [];
   const message = `${counted(count, "znode")} that no consumer takes, such as items/${names[0]?.slice(0, 100)}`;
   const znode = joinPath(path, `items/${names[0]}`);
-  const [put, remove] = [shownCommand(["get", znode], ["queue", "put", path]), shownCommand(["delete", znode])];
-  const advice = `Add each job again, as with ${put}. If that succeeds, delete its znode with ${remove}.`;
+  const [put, remove] = [command(["get", znode], ["queue", "put", path]), command(["delete", znode])];
+  const advice = ["Add each job again, as with ", put, ". If that succeeds, delete its znode with ", remove, "."];
   return [{ code: "queue-unknown-znodes", count, summary: `${count} undeliverable`, message, advice }];
 }
 
@@ -75,10 +75,13 @@ export function stalledQueue({ path, claimed, more = 0 }: QueueItem, context: Di
 }
 
 const advices = {
-  failing: "Check that consumers are running, and read their logs: jobs throw or time out.",
-  stuck: (path: string): string =>
-    `Check whether the consumers are stuck. ${shownCommand(["queue", "list", path])} shows the claimed items.`,
-  noConsumer: "Start a consumer. If one is running, check its log and its permissions.",
+  failing: ["Check that consumers are running, and read their logs: jobs throw or time out."],
+  stuck: (path: string): Advice => [
+    "Check whether the consumers are stuck. ",
+    command(["queue", "list", path]),
+    " shows the claimed items.",
+  ],
+  noConsumer: ["Start a consumer. If one is running, check its log and its permissions."],
 };
 
 /** Twice the longest default backoff. An item with a longer delay was deferred on purpose. */

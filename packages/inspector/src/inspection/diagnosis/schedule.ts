@@ -1,6 +1,6 @@
 import { joinPath } from "@quorate/core/internal";
 import { decodeSchedule, firstPendingRun } from "@quorate/schedule";
-import { shownCommand } from "../../command-line.ts";
+import { command } from "../../advice.ts";
 import type { ScheduleItem } from "../../view.ts";
 import { memoize } from "../layouts/memoize.ts";
 import type { Condition, DiagnosisContext } from "./condition.ts";
@@ -17,14 +17,14 @@ export function failedRun({ path, past, external }: ScheduleItem): Condition[] {
   const isInterrupted = last.outcome === "interrupted";
   const lastSuccess = ended.findIndex(({ outcome }) => outcome !== "failed" && outcome !== "interrupted");
   // A node-cron task cannot be triggered.
-  const trigger = ` After a fix, ${shownCommand(["schedule", "trigger", path])} starts a run.`;
+  const trigger = external === true ? [] : [" After a fix, ", command(["schedule", "trigger", path]), " starts a run."];
   return [
     {
       code: "schedule-run-failed",
       count: lastSuccess === -1 ? ended.length : lastSuccess,
       summary: "last run failed",
       message: `last run ${isInterrupted ? "was interrupted" : "failed"} on ${last.by}`,
-      advice: `Read the history with ${shownCommand(["schedule", path])}.${external === true ? "" : trigger}`,
+      advice: ["Read the history with ", command(["schedule", path]), ".", ...trigger],
       // A run that ends during a scan looks interrupted.
       ...(isInterrupted && { fingerprint: String(last.atMs) }),
     },
@@ -50,7 +50,7 @@ export function lateSchedule({ path, participants }: ScheduleItem, context: Diag
         code: "schedule-no-processes",
         summary: "no processes",
         message: isDue ? "no process runs this schedule, and a run is overdue" : "no process runs this schedule",
-        advice: "Start a process that runs it. If it is no longer needed, pause it or delete its path.",
+        advice: ["Start a process that runs it. If it is no longer needed, pause it or delete its path."],
         ...(isDue && { sinceMs: dueMs }),
         fingerprint,
       },
@@ -68,10 +68,12 @@ export function lateSchedule({ path, participants }: ScheduleItem, context: Diag
         ? `a run is overdue, because ${last.by} has not finished the previous one`
         : "a run is overdue",
       advice: isRunning
-        ? "Check whether that run is stuck. The option runTimeoutMs limits the duration of a run."
+        ? ["Check whether that run is stuck. The option runTimeoutMs limits the duration of a run."]
         : pausedAt !== undefined && last?.outcome === "interrupted"
-          ? "The pause may hold back an interrupted run, which goes first. Fix its cause, then resume or trigger again."
-          : "Check the log of the schedule's first process, and restart it if it is stuck.",
+          ? [
+              "The pause may hold back an interrupted run, which goes first. Fix its cause, then resume or trigger again.",
+            ]
+          : ["Check the log of the schedule's first process, and restart it if it is stuck."],
       sinceMs: dueMs,
       fromMs: waitingMs + thresholds.overdueAfterMs,
       fingerprint,

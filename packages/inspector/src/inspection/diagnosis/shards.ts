@@ -41,8 +41,8 @@ export function unownedShards({ path, count, owners, members }: ShardsItem, cont
       message: `${late.length} of ${counted(count, "shard")} without an owner: ${members.length === 0 ? "no members" : list}`,
       advice:
         members.length === 0
-          ? "Start a member."
-          : "Check the members' logs, and that all members use the same count. Restart a member that is stuck.",
+          ? ["Start a member."]
+          : ["Check the members' logs, and that all members use the same count. Restart a member that is stuck."],
       fromMs,
       suspectFromMs: Math.min(...startsBy("earliestMs")),
       // Changes with the plan, and whenever that shard gains or loses an owner.

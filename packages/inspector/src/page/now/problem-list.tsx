@@ -1,12 +1,13 @@
 import type { JSX } from "preact";
-import { withOptions } from "../../command-line.ts";
+import type { Advice } from "../../advice.ts";
 import type { Item, Problem } from "../../view.ts";
+import { AdviceText } from "../advice-text.tsx";
 import { now } from "../clock.ts";
 import { escapeLine } from "../escape.ts";
 import { duration } from "../format.ts";
 import { Fold } from "../parts.tsx";
 import { linkToRow } from "../route.ts";
-import { allowChanges, commandOptions, itemOf, problems } from "../state.ts";
+import { allowChanges, itemOf, problems } from "../state.ts";
 import { problemMatches } from "./filter.ts";
 import { showLinkedRow } from "./linked-row.ts";
 import { problemsOf } from "./problems.ts";
@@ -27,21 +28,17 @@ export function ProblemList(): JSX.Element | null {
   );
 }
 
-function adviceFor(problem: Problem): string {
-  return (
-    (allowChanges.value ? buttonAdvice(problem, itemOf(problem)) : undefined) ??
-    withOptions(problem.advice, commandOptions.value)
-  );
+function adviceFor(problem: Problem): Advice {
+  return (allowChanges.value ? buttonAdvice(problem, itemOf(problem)) : undefined) ?? problem.advice;
 }
 
-const namesPath = (advice: string): boolean => /'quorate .* \//.test(advice);
+/** Undefined for advice with a command. A command acts on one path, so it belongs in that path's row. */
+function plainText(advice: Advice): string | undefined {
+  return advice.every((part) => typeof part === "string") ? advice.join("") : undefined;
+}
 
 function Group({ title, problems: all }: ProblemGroup): JSX.Element {
-  // A command acts on one path, so it must not look like the advice for a whole group.
-  const [advice] = all
-    .slice(0, 1)
-    .map(adviceFor)
-    .filter((text) => all.length === 1 || !namesPath(text));
+  const advice = all[0] && plainText(adviceFor(all[0]));
   return (
     <div class="problem-group">
       <div>
@@ -73,23 +70,19 @@ function ProblemRow({ problem, groupAdvice }: ProblemRowProps): JSX.Element {
   const link = linkToRow(kind, path);
   return (
     <li>
-      {itemOf(problem) === undefined ? (
-        <span class="path">{path}</span>
-      ) : (
-        // A link to the current URL causes no navigation.
-        <a
-          class="path"
-          href={link}
-          onClick={({ currentTarget }) => currentTarget.href === location.href && showLinkedRow()}
-        >
-          {path}
-        </a>
-      )}{" "}
+      {/* A link to the current URL causes no navigation. */}
+      <a
+        class="path"
+        href={link}
+        onClick={({ currentTarget }) => currentTarget.href === location.href && showLinkedRow()}
+      >
+        {path}
+      </a>{" "}
       <span>
         {escapeLine(message)}
         {sinceMs !== undefined && <span class="age"> ({duration(now.value - sinceMs)})</span>}
       </span>
-      {advice !== groupAdvice && <p class="muted">{advice}</p>}
+      {(groupAdvice === undefined || plainText(advice) !== groupAdvice) && <AdviceText class="muted" advice={advice} />}
     </li>
   );
 }

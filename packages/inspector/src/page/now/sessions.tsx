@@ -5,6 +5,7 @@ import { counted, inOrder } from "../format.ts";
 import { Fold, Name } from "../parts.tsx";
 import { linkTo } from "../route.ts";
 import { inspector, kinds, presentOf } from "../state.ts";
+import { Chips } from "./chips.tsx";
 import { isFiltered, isHiddenAsHealthy, matches } from "./filter.ts";
 
 /** A session's role in one item. */
@@ -80,12 +81,15 @@ function SessionRow({ roles }: { readonly roles: readonly SessionRole[] }): JSX.
         </span>
       </h3>
       <div class="picture">
-        {roles.slice(0, maxInRow).map(({ item, participant, as }) => (
-          <a key={participant.path} class={`participant ${as}`} href={linkTo("tree", participant.path)}>
-            <span class="name">{item.path}</span>
-          </a>
-        ))}
-        {roles.length > maxInRow && <span class="muted">and {roles.length - maxInRow} more</span>}
+        <Chips
+          all={roles}
+          first={maxInRow}
+          chip={({ item, participant, as }) => (
+            <a key={participant.path} class={`participant ${as}`} href={linkTo("tree", participant.path)}>
+              <span class="name">{item.path}</span>
+            </a>
+          )}
+        />
       </div>
     </li>
   );

@@ -2,8 +2,9 @@ import type { JSX } from "preact";
 import type { BarrierItem, CounterItem, DoubleBarrierItem, LatchItem, WorkerIdsItem } from "../../view.ts";
 import { counted } from "../format.ts";
 import { Age, Fold, Name, ParticipantChip, Time } from "../parts.tsx";
+import { Chips } from "./chips.tsx";
 import { shownAmong } from "./filter.ts";
-import { maxInRow, Participants, Waiters } from "./rows.tsx";
+import { Participants, Waiters } from "./rows.tsx";
 
 const maxWorkerIds = 12;
 
@@ -63,17 +64,15 @@ interface NamesProps {
 }
 
 function Names({ label, of, more = 0 }: NamesProps): JSX.Element {
-  const shown = of.filter(shownAmong(of, maxInRow));
-  const rest = of.length + more - shown.length;
+  const chip = (name: string, index: number): JSX.Element => (
+    <span key={index} class="participant off">
+      <Name of={name} />
+    </span>
+  );
   return (
     <span class="line wide">
       <span class="muted">{label}</span>
-      {shown.map((name, index) => (
-        <span key={index} class="participant off">
-          <Name of={name} />
-        </span>
-      ))}
-      {rest > 0 && <span class="muted">and {rest} more</span>}
+      <Chips all={of} chip={chip} unlisted={more} />
     </span>
   );
 }

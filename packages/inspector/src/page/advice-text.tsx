@@ -1,0 +1,43 @@
+import type { JSX } from "preact";
+import { type Advice, commandLine } from "../advice.ts";
+import { showNotice } from "./changes.tsx";
+import { commandOptions } from "./state.ts";
+
+interface AdviceProps {
+  readonly advice: Advice;
+  readonly class: "muted" | "trouble";
+}
+
+/** A paragraph of advice. Each command is shown as code, with a button that copies it. */
+export function AdviceText({ advice, class: style }: AdviceProps): JSX.Element {
+  const prefix = ["quorate", ...commandOptions.value];
+  return (
+    <p class={style}>
+      {advice.map((part, index) =>
+        typeof part === "string" ? part : <Command key={index} line={commandLine(part, prefix)} />,
+      )}
+    </p>
+  );
+}
+
+function Command({ line }: { readonly line: string }): JSX.Element {
+  return (
+    <span class="command">
+      {/* Focusable, so that it can be scrolled with the keyboard. */}
+      <code tabIndex={0}>{line}</code>
+      <button type="button" class="small" onClick={() => void copy(line)}>
+        Copy
+      </button>
+    </span>
+  );
+}
+
+async function copy(line: string): Promise<void> {
+  try {
+    await navigator.clipboard.writeText(line);
+    showNotice("Copied the command.");
+  } catch {
+    // A page that is served over plain HTTP has no clipboard, except on loopback.
+    showNotice("The browser denies access to the clipboard. Click the command to select it, and copy it yourself.");
+  }
+}
