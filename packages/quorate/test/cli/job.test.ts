@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { type JobScope, jobOf } from "../../src/cli/job.ts";
 import * as table from "../../src/cli/process-table.ts";
 
@@ -54,6 +54,18 @@ test.each([
   job.scan();
   job.signalAll("SIGKILL");
   expect(signalled).toEqual(expected);
+});
+
+test("stop() after Ctrl-C leaves a worker in another group to its running parent, which may forward the signal", () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  processes = [stat(10, 2, 5), { ...stat(20, 10, 5), group: 20 }];
+  jobOf(child, sharedGroup).stop("SIGINT", "terminal");
+  expect(signalled).toEqual([]);
+  hasExited = true;
+  processes = processes.slice(1);
+  vi.runAllTimers();
+  expect(signalled).toEqual([20]);
 });
 
 test("scan() keeps a session in which a new process has replaced all members", () => {
