@@ -42,6 +42,18 @@ describe("HealthGate", () => {
     expect([checks, changes]).toEqual([5, [true, false, true]]);
   });
 
+  it.each([
+    [false, [true, false]],
+    [false, [{ ok: true }, new Response(null, { status: 503 })]],
+    [false, [true, [true, false]]],
+    [true, [true, undefined, new Response()]],
+    [true, [{ one: 1 }, null, 0]],
+    [true, []],
+  ])("sets isHealthy to %s if the check returns the parts %j", async (isHealthy, parts) => {
+    await open(() => parts as HealthCheckResult);
+    expect(gate?.isHealthy).toBe(isHealthy);
+  });
+
   it("logs only the first of consecutive errors", async () => {
     const warnings: unknown[] = [];
     const logger = testLogger({ warn: (...message: unknown[]) => warnings.push(message) });
