@@ -32,7 +32,7 @@ async function run(block: CodeBlock, scene: Scene, expectHere: typeof expect): P
   await using stage = await Stage.open({ tls: scene.tls === true });
   await scene.before?.(stage);
   await using running = await startBlock(compiled.fileOf(block), scene, stage);
-  const { shows = /^/, failsWith } = scene;
+  const { shows = /^/, failsWith, warns } = scene;
   await scene.meanwhile?.(stage, running);
   if (scene.isEndless === true) {
     await running.waitForOutput(shows);
@@ -42,7 +42,9 @@ async function run(block: CodeBlock, scene: Scene, expectHere: typeof expect): P
   // The stage's server is on loopback, so the default address of a registration is too.
   const stderr = result.stderr.replace(/^quorate warning: (registering 127\.0\.0\.1, |temporarily ejecting).*\n/gm, "");
   const ending =
-    failsWith === undefined ? { status: 0, stderr: "" } : { status: 1, stderr: expect.stringMatching(failsWith) };
+    failsWith === undefined
+      ? { status: 0, stderr: expect.stringMatching(warns ?? /^$/) }
+      : { status: 1, stderr: expect.stringMatching(failsWith) };
   expectHere({ ...result, stderr }).toEqual({ ...ending, stdout: expect.stringMatching(shows) });
   // The block must close its clients, so only this test's session remains.
   await eventually(() => stage.server.stats.sessions === 1);

@@ -1,10 +1,30 @@
 import http, { type IncomingMessage } from "node:http";
 import https from "node:https";
 import querystring from "node:querystring";
+import type { HealthCheckOptions } from "@quorate/core/internal";
+import type { Command } from "commander";
 import { UsageError } from "./exit-status.ts";
+import { parseDuration } from "./option-values.ts";
 
 const maxRedirects = 20;
 const redirectStatuses: ReadonlySet<number> = new Set([301, 302, 303, 307, 308]);
+
+export interface HealthOptions {
+  readonly healthUrl?: string;
+  readonly healthInterval?: number;
+}
+
+/** @param effect what the process does only while it is healthy */
+export function addHealthOptions(command: Command, effect: string): Command {
+  return command
+    .option("--health-url <url>", `${effect} only while a GET of this URL succeeds`)
+    .option("--health-interval <duration>", "interval between health checks (default: 5s)", parseDuration);
+}
+
+/** @throws UsageError */
+export function healthCheckFrom({ healthUrl, healthInterval }: HealthOptions): HealthCheckOptions | undefined {
+  return healthUrl === undefined ? undefined : { check: healthCheckOf(healthUrl), intervalMs: healthInterval };
+}
 
 /**
  * Returns a check that rejects unless a GET of the URL ends with a 2xx status. No error contains the URL, which may

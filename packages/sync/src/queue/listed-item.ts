@@ -1,5 +1,5 @@
 import { type Client, TooLargeError } from "@quorate/core";
-import { DecodedSize, type Format, joinPath, wallClockMs } from "@quorate/core/internal";
+import { DecodedSize, type Format, joinPath, wallClockMs, withJson } from "@quorate/core/internal";
 import { type CallOptions, ignoreNoNode } from "@quorate/core/recipe";
 import { claimPath } from "./claim.ts";
 import type { QueueClock } from "./clock.ts";
@@ -183,5 +183,9 @@ export async function countItems(
 async function holderOf(client: Client, claim: string, callOptions: CallOptions): Promise<ItemHolder | undefined> {
   const znode = await ignoreNoNode(client.get(claim, callOptions));
   if (znode === undefined) return undefined;
-  return { id: decodeConsumerId(znode.data), sessionId: znode.stat.ephemeralOwner, since: Number(znode.stat.ctime) };
+  return withJson({
+    id: decodeConsumerId(znode.data),
+    sessionId: znode.stat.ephemeralOwner,
+    since: Number(znode.stat.ctime),
+  });
 }

@@ -1,0 +1,110 @@
+import { deepStrictEqual } from "node:assert";
+import { ConfigTree, ConfigWatcher } from "@quorate/config";
+import { type Client, connect } from "@quorate/core";
+import { LeaderLatch } from "@quorate/leader";
+import { Group, watchAlive } from "@quorate/liveness";
+import { Mutex, ReadWriteLock, Semaphore } from "@quorate/lock";
+import { Shards } from "@quorate/shards";
+import { AtomicCounter, Queue, SharedValue } from "@quorate/sync";
+import { EmbeddedServer } from "@quorate/testing";
+import { expect, test } from "vitest";
+import { eventually } from "../support/eventually.ts";
+
+async function first<T>(values: AsyncIterable<T>): Promise<T> {
+  for await (const value of values) return value;
+  return expect.fail("no value");
+}
+
+/** Each function returns results that contain a bigint. */
+const recipes: Record<string, (client: Client) => Promise<unknown[]>> = {
+  LeaderLatch: async (client) => {
+    const latch = new LeaderLatch(client, "/r");
+    return (await latch.run(() => Promise.all([latch.leader(), latch.participants(), first(latch.observe())]))) ?? [];
+  },
+  Mutex: async (client) => {
+    const mutex = new Mutex(client, "/r");
+    return await mutex.run(() => Promise.all([mutex.holder()]));
+  },
+  ReadWriteLock: async (client) => {
+    const lock = new ReadWriteLock(client, "/r");
+    return await lock.write.run(async () => [await lock.holders()]);
+  },
+  Semaphore: async (client) => {
+    const semaphore = new Semaphore(client, "/r", { limit: 2 });
+    return await semaphore.run(async () => [await semaphore.holders()]);
+  },
+  ConfigWatcher: async (client) => {
+    await using config = await ConfigWatcher.open(client, "/r", { default: {}, history: 5, report: true });
+    const written = await config.set({ id: 2n ** 60n + 1n });
+    await eventually(async () => (await config.instances()).length > 0);
+    const results = [written, config.version, await config.history(), await config.instances()];
+    await client.set("/r", "{");
+    await eventually(() => config.invalid !== undefined);
+    return [...results, config.invalid];
+  },
+  ConfigTree: async (client) => {
+    await client.create("/r", '{"a":1}');
+    await using tree = await ConfigTree.open(client, "/r");
+    const versions = tree.watch();
+    const initial = await versions.next();
+    await client.set("/r", '{"a":2}');
+    return [tree.version, initial.value, await first(versions)];
+  },
+  SharedValue: async (client) => {
+    const shared = new SharedValue<number>(client, "/r");
+    const results = [
+      await first(shared.watch()),
+      await shared.set(1),
+      await shared.compareAndSet(await shared.get(), 2),
+    ];
+    await client.set("/r", "{");
+    return [...results, await first(shared.watch())];
+  },
+  AtomicCounter: async (client) => {
+    const counter = new AtomicCounter(client, "/r");
+    return [await counter.increment(), await counter.compareAndSet(1, 2)];
+  },
+  Queue: async (client) => {
+    const queue = new Queue(client, "/r");
+    await queue.put("job");
+    const item = await queue.take();
+    const listed = await queue.list();
+    await item.ack();
+    return [listed];
+  },
+  Group: async (client) => {
+    const group = new Group(client, "/r");
+    await using _member = await group.join("a");
+    return [await group.members(), await first(watchAlive(client, "/r/a"))];
+  },
+  Shards: async (client) => {
+    const shards = new Shards(client, "/r", { count: 1 });
+    const stop = new AbortController();
+    const running = shards.run((shard) => shard.ended, { signal: stop.signal }).catch(() => {});
+    await eventually(async () => (await shards.owners()).length > 0);
+    const owners = await shards.owners();
+    stop.abort();
+    await running;
+    return [owners];
+  },
+};
+
+test.each(Object.entries(recipes))(
+  "JSON.stringify() writes the bigints in the results of %s as strings",
+  async (_, read) => {
+    await using server = await EmbeddedServer.start();
+    await using client = await connect(server.connectString, { logger: false });
+    const results = await read(client);
+    expect(results).not.toEqual([]);
+    for (const result of results) expect(JSON.stringify(result)).toMatch(/"(fencingToken|mzxid|sessionId)":"-?\d+"/);
+  },
+);
+
+test("a result keeps its bigints, equals its spread, and has the exact digits of its value in JSON", async () => {
+  await using server = await EmbeddedServer.start();
+  await using client = await connect(server.connectString, { logger: false });
+  const result = await new SharedValue(client, "/r").set({ ids: [2n ** 60n + 1n] });
+  deepStrictEqual(result, { kind: "value", value: { ids: [2n ** 60n + 1n] }, version: 0, mzxid: BigInt(result.mzxid) });
+  expect({ ...result }).not.toHaveProperty("toJSON");
+  expect(JSON.parse(JSON.stringify(result))).toMatchObject({ value: { ids: ["1152921504606846977"] } });
+});
