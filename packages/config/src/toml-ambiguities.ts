@@ -13,6 +13,7 @@ export function tomlAmbiguities(text: string, span: Span, keys: readonly string[
   }
   const source = text.slice(span.start, span.end);
   const [date, day] = /^\d{4}-\d\d-(\d\d)/.exec(source) ?? [];
+  // oxlint-disable-next-line no-restricted-globals -- parses a stored date
   if (date === undefined || new Date(date).getUTCDate() === Number(day)) return [];
   return [{ ...reason, id: JSON.stringify([keys, source]), offset: span.start }];
 }

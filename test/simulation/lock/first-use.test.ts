@@ -15,7 +15,8 @@ function connectDistant(connectString: string, count: number, sent: string[] = [
     const session = driver.open(options, events);
     const request = session.request.bind(session);
     session.request = (operation) => {
-      const isQuestion = operation.op === "multi" && operation.operations.some(({ path }) => path.includes("_check_"));
+      const { operations = [] } = operation as { readonly operations?: readonly { readonly path: string }[] };
+      const isQuestion = operation.op === "multi" && operations.some(({ path }) => path.includes("_check_"));
       sent.push(isQuestion ? "question" : operation.op);
       return request(operation);
     };

@@ -193,3 +193,9 @@ test.for([
   await replaceBeforeEachRead(directory, (count) => prefix + String(count).padStart(digits, "0"));
   expect(await call(["export", "/app"], server)).toMatchObject({ status: 0, stderr: "" });
 });
+
+test("export succeeds if the znodes that are gone before their reads have an ephemeral sibling", async () => {
+  await client.create("/app/locks/slow", "me", { mode: "ephemeral", parents: true });
+  await replaceBeforeEachRead("/app/locks", (count) => `order-${count}`);
+  expect(await call(["export", "/app"], server)).toMatchObject({ status: 0, stderr: "" });
+});

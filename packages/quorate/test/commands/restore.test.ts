@@ -62,10 +62,14 @@ describe("protected data", () => {
     await exportOld();
     const printed = vi.spyOn(Output.prototype, "failure").mockImplementation(() => {});
     onTestFinished(() => printed.mockRestore());
-    const importInShell = (words: string[]): Promise<number> => {
+    const importInShell = async (words: string[]): Promise<number> => {
       const options = { connect: server.connectString, defaultAcl: "open", quiet: true } as const;
       const shell = new Interpreter(options, commandGroups, words);
-      return shell.execute(`import '${file}' /new`).finally(() => shell.close());
+      try {
+        return await shell.execute(`import '${file}' /new`);
+      } finally {
+        await shell.close();
+      }
     };
     expect(await importInShell([])).toBe(2);
     expect(String(printed.mock.calls[0]?.[0])).toContain("quorate shell --default-acl");
