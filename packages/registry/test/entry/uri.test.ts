@@ -53,6 +53,8 @@ describe("resolve()", () => {
     ["https://{address}:{port}", { scheme: "http" }, "https://10.0.0.1:8443/"],
     ["http://{address}:{port}", {}, "http://10.0.0.1:8080/"],
     ["https://{address}:{ssl-port}/{port}", {}, "https://10.0.0.1:8443/8080"],
+    ["{scheme}://{address}:{port}/?tls={ssl-port}", { scheme: "https" }, "https://10.0.0.1:8443/?tls=8443"],
+    ["https://gateway/{address}:{port}", {}, "https://gateway/10.0.0.1:8080"],
   ])("expands %s with %o to %s if the instance has both ports", (text, options, href) => {
     expect(hrefOf({ sslPort: 8443, uriSpec: parseUriSpec(text) }, options)).toBe(href);
   });
@@ -88,6 +90,12 @@ describe("resolve()", () => {
     expect(hrefOf({ uriSpec }, { path: "orders/1" })).toBe("http://10.0.0.1:8080/api/orders/1");
     expect(hrefOf({ uriSpec }, { path: "//other/x" })).toBe("http://10.0.0.1:8080/api/other/x");
     expect(hrefOf({}, { path: "http://other/x" })).toMatch(/^http:\/\/10\.0\.0\.1:8080\//);
+  });
+
+  it.each(["123456789012", "001234567012"])("throws if the URL's host is the number %s", (address) => {
+    expect(() => hrefOf({ address })).toThrow("register an IP address");
+    expect(hrefOf({ address, uriSpec: parseUriSpec("http://gateway/{address}") })).toBe(`http://gateway/${address}`);
+    expect(hrefOf({ address, uriSpec: parseUriSpec("tcp://{address}") })).toBe(`tcp://${address}`);
   });
 
   it("throws INVALID_ARGUMENT if the registration does not yield a valid URL", () => {
