@@ -1,25 +1,59 @@
-import { type ScheduleSpec, type Times, tryTimesOf } from "./spec.ts";
-
-const year = { year: "numeric" } as const;
-const month = { ...year, month: "numeric" } as const;
-const day = { ...month, day: "numeric" } as const;
-const hour = { ...day, hour: "numeric" } as const;
+import { isInPeriod, periodsOf } from "./periods.ts";
+import { type ScheduleSpec, tryTimesOf } from "./spec.ts";
+import { rangeOf, union } from "./started.ts";
+import type { MovedRun, ScheduleState } from "./state.ts";
+import { instant } from "./wall-clock.ts";
 
 /**
- * The last time of a new spec before it replaces the old one, if an hour, day, month or year in which both specs have a
- * time would otherwise have no run.
+ * Replaces the stored spec. If that moves the only run of a period into the past, the run is due, and after it has
+ * started it counts as that period's run under any later spec.
  */
-export function movedRun(old: Times, spec: ScheduleSpec, replacedAt: number): number | undefined {
+export function replaceSpec(state: ScheduleState, timetable: ScheduleSpec, replacedAt: number): ScheduleState {
+  const moved = movedRun(state, timetable, replacedAt);
+  // An earlier change may have settled a later time.
+  if (moved !== undefined) return { ...state, timetable, moved, settledUntil: instant(moved.at - 1) };
+  const next = { ...state, timetable, settledUntil: instant(Math.max(state.settledUntil.getTime(), replacedAt)) };
+  const repeated = repeatedRun(state, timetable, replacedAt);
+  return repeated === undefined ? next : { ...next, started: union([...(state.started ?? []), [repeated, repeated]]) };
+}
+
+/** The last time of the new spec, if the change would leave a period without the run that the old spec has in it. */
+function movedRun(state: ScheduleState, spec: ScheduleSpec, replacedAt: number): MovedRun | undefined {
+  const old = state.timetable && tryTimesOf(state.timetable);
   const times = tryTimesOf(spec);
-  const moved = times?.upTo(replacedAt);
-  if (times === undefined || moved === undefined) return undefined;
-  const dropped = old.after(replacedAt);
-  const kept = [old.upTo(replacedAt), times.after(replacedAt)];
-  const leavesPeriodEmpty = [hour, day, month, year].some((fields) => {
-    const period = new Intl.DateTimeFormat("en-US", { ...fields, timeZone: spec.timeZone ?? "UTC" });
-    const isInPeriod = (time: number | undefined): boolean =>
-      time !== undefined && period.format(time) === period.format(moved);
-    return isInPeriod(dropped) && !kept.some(isInPeriod);
-  });
-  return leavesPeriodEmpty ? moved : undefined;
+  const at = times?.upTo(replacedAt);
+  if (old === undefined || times === undefined || at === undefined) return undefined;
+  if (at <= (state.restoredUntil?.getTime() ?? 0)) return undefined;
+  const oldZone = state.timetable?.timeZone;
+  // A past time of the old spec counts too, because its run may have been skipped on purpose.
+  const previous = Math.max(lastStarted(state, replacedAt), old.upTo(replacedAt) ?? 0);
+  const period = periodsOf(at, spec.timeZone).find(
+    ({ name, lengthMs }) =>
+      isInPeriod(name, old.after(replacedAt), oldZone) &&
+      !isInPeriod(name, times.after(replacedAt), spec.timeZone) &&
+      !isInPeriod(name, previous, oldZone) &&
+      // A move from 23:30 to 00:30 only delays a run that has already started.
+      at - previous >= lengthMs / 4,
+  );
+  return period && { at, period: period.name };
+}
+
+/** The next time of the new spec, if that is its last time in a period whose moved run has started. */
+function repeatedRun(
+  { moved, started = [] }: ScheduleState,
+  spec: ScheduleSpec,
+  replacedAt: number,
+): number | undefined {
+  if (moved === undefined || rangeOf(started, moved.at) === undefined) return undefined;
+  const times = tryTimesOf(spec);
+  const next = times?.after(replacedAt);
+  if (next === undefined || !isInPeriod(moved.period, next, spec.timeZone)) return undefined;
+  return isInPeriod(moved.period, times?.after(next), spec.timeZone) ? undefined : next;
+}
+
+/** The last scheduled time up to `end` whose run has started, or 0. Earlier releases store only the history. */
+function lastStarted({ fires, started = [] }: ScheduleState, end: number): number {
+  const runs = fires.filter(({ outcome, trigger }) => outcome !== "skipped" && trigger === undefined);
+  const ranges = started.filter(([from]) => from <= end);
+  return Math.max(0, ...runs.map(({ at }) => at.getTime()), ...ranges.map(([, to]) => to));
 }

@@ -144,3 +144,35 @@ for (const [catchUp, stopsAt, times, outcomes] of [
     },
   );
 }
+
+scenario("a rollback does not run a job again whose moved run has started", async (cluster, world) => {
+  const old = cluster.start("old", { cron: "5 0 * * *" });
+  cluster.at(70, () => old.kill());
+  await world.run("2m");
+  const next = cluster.start("new", { cron: "1 0 * * *" });
+  cluster.at(150, () => next.kill());
+  cluster.at(190, () => cluster.start("rollback", { cron: "5 0 * * *" }));
+  await world.run("4m");
+  expect(cluster.times).toEqual([60]);
+  expect(cluster.scheduleWarnings).toEqual([]);
+});
+
+scenario("a moved run does not start again after a restore of the state with the old spec", async (cluster, world) => {
+  // A state has a revision from its second write on.
+  const first = cluster.start("first", { cron: "20 0 * * *" });
+  await world.run("5s");
+  first.kill();
+  const old = cluster.start("old", { cron: "10 0 * * *" });
+  await world.run("50s");
+  const { data } = await cluster.operate((client) => client.get(`${path}/state`));
+  await world.run("15s");
+  old.kill();
+  const next = cluster.start("new", { cron: "1 0 * * *" });
+  await world.run("60s");
+  next.kill();
+  await world.run("40s");
+  await cluster.operate((client) => client.set(`${path}/state`, data));
+  cluster.start("restarted", { cron: "1 0 * * *" });
+  await world.run("60s");
+  expect(cluster.times).toEqual([60]);
+});

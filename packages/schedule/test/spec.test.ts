@@ -1,5 +1,4 @@
 import { describe, expect, it, vi } from "vitest";
-import { movedRun } from "../src/moved-run.ts";
 import { nextRuns, normalizeSpec, type ScheduleSpec, timesOf } from "../src/spec.ts";
 
 const context = { op: "test", path: "/s" };
@@ -146,6 +145,9 @@ describe("a schedule spec", () => {
     "0 0 1-31/2 * MON",
     "0 0 9 1-7 * +*/7",
     "0 0 9 1-7 * 0-6/7",
+    "*/5 */1 */1 */1 */1",
+    "0 0 */1 * 0-6",
+    "0 0 12 ? * 1-7 *",
   ])("normalizeSpec() accepts the day and the weekday of %s", (cron) => {
     expect(normalizeSpec({ cron }, context)).toMatchObject({ cron });
   });
@@ -179,18 +181,4 @@ describe("a schedule spec", () => {
       vi.useRealTimers();
     }
   });
-});
-
-it.each([
-  ["0 18 * * *", "0 3 * * *", "UTC", "2026-07-10T03:00Z"],
-  ["0 23 * * *", "0 1 * * *", "Europe/Berlin", "2026-07-09T23:00Z"],
-  ["50 * * * *", "10 * * * *", "UTC", "2026-07-10T12:10Z"],
-  ["0 0 20 * *", "0 0 1 * *", "UTC", "2026-07-01T00:00Z"],
-  ["0 3 * * *", "0 9 * * *", "UTC", undefined],
-  ["0 0 1 * *", "0 0 5 * *", "UTC", undefined],
-  ["0 18 * * *", "0 3,20 * * *", "UTC", undefined],
-  ["0 2,18 * * *", "0 3 * * *", "UTC", undefined],
-])("movedRun() from %s to %s in %s returns %s at 12:30 UTC on 10 July", (from, to, timeZone, expected) => {
-  const old = timesOf({ cron: from, timeZone }, context);
-  expect(movedRun(old, { cron: to, timeZone }, Date.parse("2026-07-10T12:30Z"))).toBe(expected && Date.parse(expected));
 });
