@@ -38,6 +38,7 @@ const formats = {
   // `tree.export`, which `quorate export` wrote, has `protected`, `counter` and `version`: see test/command/tree.test.ts.
   7: join(import.meta.dirname, "data/format-7"),
   // A snapshot file has `servers`. `tree.export` has `public`, and `counter` for an emptied directory.
+  // A schedule's state has `moved`.
   8: join(import.meta.dirname, "data/format-8"),
 };
 let server: EmbeddedServer;
@@ -360,4 +361,10 @@ test("a schedule keeps its stored spec while the spec's znode of format 7 is liv
   await eventually(async () => expect(await storedSpec()).toEqual({ every: "1h" }));
   stop.abort();
   await running;
+});
+
+test("history() returns the moved run of a schedule of format 8", async () => {
+  await open(formats[8]);
+  const history = await new Schedule(client, "/schedules/moved", { cron: "0 0 2 1 *" }).history();
+  expect(history.map(({ at, outcome }) => [at.toISOString(), outcome])).toEqual([["2025-01-02T00:00:00.000Z", "done"]]);
 });
