@@ -34,6 +34,25 @@ describe("@RunAsLeader()", () => {
     expect(logged).toEqual([]);
   });
 
+  test("a health check is called with the provider as `this`, as a function and as `check`", async () => {
+    function check(this: { readonly isReady: boolean }): boolean {
+      return this.isReady;
+    }
+    class Checked {
+      readonly isReady = true;
+      readonly paths = new Set<string>();
+
+      @RunAsLeader("/function", { healthCheck: check })
+      @RunAsLeader("/options", { healthCheck: { check, intervalMs: 1_000 } })
+      lead(term: Term): void {
+        this.paths.add(term.path);
+      }
+    }
+    const { paths } = (await start({ providers: [Checked] })).get(Checked);
+    await eventually(() => expect(paths).toEqual(new Set(["/function", "/options"])));
+    expect(logged).toEqual([]);
+  });
+
   test("a session expiry aborts the term, and the method runs again in the next session", async () => {
     const app = await start({ providers: [Leader] });
     const { terms } = app.get(Leader);
