@@ -124,6 +124,18 @@ describe("a latch with a healthCheck", () => {
     },
   );
 
+  it("names the failing check when run() times out", async () => {
+    check.mockReturnValue(false);
+    const failure = rejection(latch.run(() => {}, { timeoutMs: 500 }));
+    await serve();
+    await serve(intervalMs);
+    expect(await failure).toMatchObject({
+      code: "TIMEOUT",
+      path: "/l",
+      message: "lead /l: timed out after 500 ms: the health check fails",
+    });
+  });
+
   it("stops checking when the client closes during a term that no loop awaits", async () => {
     await served(latch.terms().next());
     await served(opened.client.close());

@@ -46,12 +46,25 @@ describe("HealthGate", () => {
     [false, [true, false]],
     [false, [{ ok: true }, new Response(null, { status: 503 })]],
     [false, [true, [true, false]]],
+    [false, [true, new Error("no database")]],
+    [false, [{ status: "rejected", reason: "no database" }]],
+    [false, [{ status: "fulfilled", value: false }]],
+    [true, [{ status: "fulfilled", value: undefined }]],
+    [true, [{ id: 1, status: "rejected", reason: "a row of a table" }]],
     [true, [true, undefined, new Response()]],
     [true, [{ one: 1 }, null, 0]],
     [true, []],
   ])("sets isHealthy to %s if the check returns the parts %j", async (isHealthy, parts) => {
     await open(() => parts as HealthCheckResult);
     expect(gate?.isHealthy).toBe(isHealthy);
+  });
+
+  it("reports a start error if the first result contains a promise", async () => {
+    await open(() => [true, [Promise.resolve(false)]] as never);
+    expect(gate?.startError).toMatchObject({
+      code: "INVALID_ARGUMENT",
+      message: expect.stringContaining("Promise.all()"),
+    });
   });
 
   it("logs only the first of consecutive errors", async () => {
