@@ -1,4 +1,5 @@
 import { deepStrictEqual } from "node:assert";
+import { once } from "node:events";
 import { ConfigTree, ConfigWatcher } from "@quorate/config";
 import { type Client, connect } from "@quorate/core";
 import { LeaderLatch } from "@quorate/leader";
@@ -8,6 +9,7 @@ import { Shards } from "@quorate/shards";
 import { AtomicCounter, Queue, SharedValue } from "@quorate/sync";
 import { EmbeddedServer } from "@quorate/testing";
 import { expect, test } from "vitest";
+import { z } from "zod";
 import { eventually } from "../support/eventually.ts";
 
 async function first<T>(values: AsyncIterable<T>): Promise<T> {
@@ -23,7 +25,7 @@ const recipes: Record<string, (client: Client) => Promise<unknown[]>> = {
   },
   Mutex: async (client) => {
     const mutex = new Mutex(client, "/r");
-    return await mutex.run(() => Promise.all([mutex.holder()]));
+    return await mutex.run(async () => [await mutex.holder()]);
   },
   ReadWriteLock: async (client) => {
     const lock = new ReadWriteLock(client, "/r");
@@ -74,13 +76,13 @@ const recipes: Record<string, (client: Client) => Promise<unknown[]>> = {
   },
   Group: async (client) => {
     const group = new Group(client, "/r");
-    await using _member = await group.join("a");
-    return [await group.members(), await first(watchAlive(client, "/r/a"))];
+    await using member = await group.join("a");
+    return [member.state, await first(member.states()), await group.members(), await first(watchAlive(client, "/r/a"))];
   },
   Shards: async (client) => {
     const shards = new Shards(client, "/r", { count: 1 });
     const stop = new AbortController();
-    const running = shards.run((shard) => shard.ended, { signal: stop.signal }).catch(() => {});
+    const running = shards.run((shard) => once(shard.signal, "abort"), { signal: stop.signal }).catch(() => {});
     await eventually(async () => (await shards.owners()).length > 0);
     const owners = await shards.owners();
     stop.abort();
@@ -96,7 +98,8 @@ test.each(Object.entries(recipes))(
     await using client = await connect(server.connectString, { logger: false });
     const results = await read(client);
     expect(results).not.toEqual([]);
-    for (const result of results) expect(JSON.stringify(result)).toMatch(/"(fencingToken|mzxid|sessionId)":"-?\d+"/);
+    for (const result of results)
+      expect(JSON.stringify(result)).toMatch(/"(fencingToken|czxid|mzxid|sessionId)":"-?\d+"/);
   },
 );
 
@@ -104,7 +107,41 @@ test("a result keeps its bigints, equals its spread, and has the exact digits of
   await using server = await EmbeddedServer.start();
   await using client = await connect(server.connectString, { logger: false });
   const result = await new SharedValue(client, "/r").set({ ids: [2n ** 60n + 1n] });
-  deepStrictEqual(result, { kind: "value", value: { ids: [2n ** 60n + 1n] }, version: 0, mzxid: BigInt(result.mzxid) });
+  deepStrictEqual(result, { kind: "value", value: { ids: [2n ** 60n + 1n] }, version: 0, mzxid: result.mzxid });
+  expect(result.mzxid).toBeTypeOf("bigint");
   expect({ ...result }).not.toHaveProperty("toJSON");
   expect(JSON.parse(JSON.stringify(result))).toMatchObject({ value: { ids: ["1152921504606846977"] } });
 });
+
+test("put() rejects the bigints of a result without a schema, as it rejects any bigint", async () => {
+  await using server = await EmbeddedServer.start();
+  await using client = await connect(server.connectString, { logger: false });
+  const result = await new AtomicCounter(client, "/counter").increment();
+  await expect(new Queue(client, "/r").put(result)).rejects.toThrow("is a bigint");
+  expect(JSON.stringify(result)).toContain('"after":"1"');
+});
+
+test.each(["json", "yaml", "toml"] as const)(
+  "set() and update() write a result in %s as they write its spread",
+  async (codec) => {
+    await using server = await EmbeddedServer.start();
+    await using client = await connect(server.connectString, { logger: false });
+    const result = await new AtomicCounter(client, "/counter").increment();
+    const change = z.object({
+      before: z.coerce.bigint(),
+      after: z.coerce.bigint(),
+      version: z.number(),
+      mzxid: z.coerce.bigint(),
+    });
+    const schema = z.object({ first: change.optional(), second: change.optional() });
+    const stored = async (path: string, value: z.output<typeof change>): Promise<string> => {
+      await using config = await ConfigWatcher.open(client, path, { codec, schema, default: {} });
+      await config.set({ first: value });
+      await config.update((draft) => {
+        draft.second = value;
+      });
+      return Buffer.from((await client.get(path)).data ?? []).toString();
+    };
+    expect(await stored("/result", result)).toBe(await stored("/spread", { ...result }));
+  },
+);

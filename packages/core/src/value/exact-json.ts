@@ -1,6 +1,7 @@
 import { assertDepth } from "./decoded-size.ts";
 import { exactNumber } from "./long-integers.ts";
 import { endOfString, parseBoundedJson } from "./parse-json.ts";
+import { withPlainResults } from "./with-json.ts";
 
 /** The fewest digits of an integer beyond 2^53. */
 const longDigits = 16;
@@ -60,9 +61,9 @@ function withDigits(value: unknown, twin: unknown, depth: number): unknown {
 export function stringifyExactJson(value: unknown, indent?: string): string {
   let text: string | undefined;
   try {
-    text = JSON.stringify(value, undefined, indent);
+    text = withPlainResults(() => JSON.stringify(value, undefined, indent));
   } catch {
-    text = withBigints(value, indent);
+    text = withPlainResults(() => withBigints(value, indent));
   }
   if (text === undefined) throw new TypeError("the value has no JSON representation");
   return text;

@@ -1,5 +1,6 @@
 import { types } from "node:util";
 import { assertDepth } from "./decoded-size.ts";
+import { withPlainResults } from "./with-json.ts";
 
 /** Why a value cannot be serialized as JSON, and the keys that lead to the cause. It includes no data. */
 export interface JsonIssue {
@@ -24,7 +25,8 @@ export function findJsonIssue(value: unknown): JsonIssue | undefined {
       item = Reflect.get(holder, key);
       const toJSON = (item as { readonly toJSON?: unknown } | null | undefined)?.toJSON;
       hasToJson = typeof toJSON === "function";
-      if (typeof toJSON === "function") item = Reflect.apply(toJSON, item, [String(key)]);
+      if (typeof toJSON === "function")
+        item = withPlainResults((): unknown => Reflect.apply(toJSON, item, [String(key)]));
     } catch {
       return `its ${hasToJson ? "toJSON()" : "getter"} threw an error`;
     }

@@ -1,11 +1,13 @@
 import { isPlainObject } from "../runtime/realm.ts";
 
+let isEncoding = false;
+
 const descriptor: PropertyDescriptor = {
   // An application can assign its own method.
   writable: true,
   configurable: true,
   value: function toJSON(this: object): object {
-    return fieldsInJson(this);
+    return isEncoding ? this : fieldsInJson(this);
   },
 };
 
@@ -15,6 +17,26 @@ const descriptor: PropertyDescriptor = {
  */
 export function withJson<Result extends object>(result: Result): Result {
   return Object.defineProperty(result, "toJSON", descriptor);
+}
+
+/**
+ * Calls a serializer so that it writes a recipe's result as plain data, with its bigints. A serializer calls `toJSON()`
+ * before its replacer, so a replacer cannot do that. It applies only to the synchronous part of `encode`.
+ */
+export function withPlainResults<Encoded>(encode: () => Encoded): Encoded {
+  const wasEncoding = isEncoding;
+  isEncoding = true;
+  try {
+    return encode();
+  } finally {
+    isEncoding = wasEncoding;
+  }
+}
+
+/** Whether a codec writes the result of the value's `toJSON()`. It ignores the method of {@link withJson}. */
+export function hasToJson(value: unknown): value is { toJSON(key: string): unknown } {
+  const method = (value as { readonly toJSON?: unknown } | null | undefined)?.toJSON;
+  return typeof method === "function" && method !== descriptor.value;
 }
 
 function fieldsInJson(object: object): object {

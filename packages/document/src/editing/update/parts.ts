@@ -1,4 +1,4 @@
-import { isRecord, isReference } from "@quorate/core/internal";
+import { hasToJson, isRecord, isReference } from "@quorate/core/internal";
 import type { Path } from "../editor.ts";
 import { isSame } from "../same.ts";
 
@@ -54,7 +54,7 @@ export function isAligned(first: unknown, second: unknown): boolean {
 
 /** Whether it is a list or an object that is written entry by entry. */
 export function isContainer(value: unknown): value is object {
-  return Array.isArray(value) || (isRecord(value) && typeof value["toJSON"] !== "function");
+  return Array.isArray(value) || (isRecord(value) && !hasToJson(value));
 }
 
 export function childOf(value: unknown, key: string): unknown {
