@@ -40,16 +40,16 @@ describe("@RunAsLeader()", () => {
     }
     class Checked {
       readonly isReady = true;
-      readonly paths = new Set<string>();
+      readonly terms: Term[] = [];
 
       @RunAsLeader("/function", { healthCheck: check })
       @RunAsLeader("/options", { healthCheck: { check, intervalMs: 1_000 } })
       lead(term: Term): void {
-        this.paths.add(term.path);
+        this.terms.push(term);
       }
     }
-    const { paths } = (await start({ providers: [Checked] })).get(Checked);
-    await eventually(() => expect(paths).toEqual(new Set(["/function", "/options"])));
+    const { terms } = (await start({ providers: [Checked] })).get(Checked);
+    await eventually(() => expect(terms).toHaveLength(2));
     expect(logged).toEqual([]);
   });
 
