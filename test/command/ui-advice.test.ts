@@ -124,6 +124,16 @@ describe.skipIf(!hasChromium)("each command that the page and quorate check advi
     expect(await group.locator("code").count()).toBe(4);
   });
 
+  test("the advice for a blocked lock introduces each command, and shows all of it", async () => {
+    await new Mutex(client, path).acquire();
+    new Mutex(client, path).acquire().catch(() => {});
+    await advised("lock-blocked");
+    const row = ui.page.locator(".problem-rows li", { hasText: path });
+    const hiddenPx = "[...document.querySelectorAll('.command code')].map((one) => one.scrollWidth - one.clientWidth)";
+    expect.soft(await ui.page.evaluate(hiddenPx)).toEqual([0, 0]);
+    expect(await row.textContent()).toMatch(/To ask it to release the lock, run quorate .* anyway: quorate .* --force/);
+  });
+
   test("queue list shows the dead letters and the claimed items", async () => {
     const queue = new Queue<string>(client, path);
     for (const job of ["dead", "stuck", "waiting"]) await queue.put(job);
@@ -166,16 +176,21 @@ describe.skipIf(!hasChromium)("each command that the page and quorate check advi
     expect(await outputOf(status, 1)).toContain("web-1");
   });
 
-  test("config rollback restores a deleted configuration", async () => {
+  test.each([
+    [1, "2"],
+    [0, "1"],
+  ])("config rollback restores the selected version %i of a deleted configuration", async (version, data) => {
     await client.create(path, "1");
     await using watcher = await ConfigWatcher.open(client, path, { history: 5, report: { id: "web-1" } });
     await watcher.set(2);
     await client.delete(path);
     await ui.open("Configuration");
     await ui.page.getByRole("navigation", { name: "Configurations" }).getByRole("link", { name: path }).click();
+    const versions = ui.page.getByRole("list", { name: "Versions" }).getByRole("button");
+    await versions.nth(1 - version).click();
     await outputOf(await ui.page.getByText("The znode was deleted").locator("code").innerText());
     await client.sync(path, { quorum: true });
-    expect(Buffer.from((await client.get(path)).data ?? []).toString()).toBe("2");
+    expect(Buffer.from((await client.get(path)).data ?? []).toString()).toBe(data);
   });
 });
 

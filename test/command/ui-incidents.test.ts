@@ -81,7 +81,7 @@ describe.skipIf(!hasChromium)("quorate ui during an incident", () => {
     for (let index = 0; index < waiters; index++) new Mutex(owner, path).acquire().catch(() => {});
   }
 
-  test("shows each command for a blocked mutex on one line, and copies it", async () => {
+  test("shows the whole command for a blocked mutex with a long path, and copies it", async () => {
     await using owner = await connect(server.connectString);
     await blockLock(owner, `/locks/${"long-".repeat(30)}name`, 1);
     await visit("#now");
@@ -90,7 +90,8 @@ describe.skipIf(!hasChromium)("quorate ui during an incident", () => {
     await problems.getByRole("button", { name: "Copy" }).nth(1).click();
     await page.getByText("Copied").waitFor();
     expect(await page.evaluate("navigator.clipboard.readText()")).toBe(await force.textContent());
-    expect((await force.boundingBox())?.height).toBeLessThan(40);
+    const hiddenPx = "[...document.querySelectorAll('.command code')].map((one) => one.scrollWidth - one.clientWidth)";
+    expect(await page.evaluate(hiddenPx)).toEqual([0, 0]);
     expect(await page.evaluate("document.documentElement.scrollWidth <= innerWidth")).toBe(true);
   });
 

@@ -58,7 +58,7 @@ describe.skipIf(!hasChromium)("quorate ui with 100 problems", () => {
     ]);
     const [field, list] = [await page.getByRole("searchbox").boundingBox(), await problems().boundingBox()];
     expect(field?.y).toBeLessThan(list?.y ?? 0);
-    expect(await page.evaluate("document.documentElement.scrollHeight")).toBeLessThan(5_000);
+    expect(await page.evaluate("document.documentElement.scrollHeight")).toBeLessThan(5_500);
     await filter("worker-17");
     await eventually(async () =>
       expect(await problems().getByRole("link").allInnerTexts()).toEqual([`${path}/locks/account-17`]),

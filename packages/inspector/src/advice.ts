@@ -1,4 +1,4 @@
-import { quoteWord } from "./command-line.ts";
+import { quoteShownWord } from "./command-line.ts";
 import type { AdvisedCommand, Problem } from "./view.ts";
 
 export type Advice = Problem["advice"];
@@ -10,7 +10,7 @@ export function command(...pipeline: AdvisedCommand["pipeline"]): AdvisedCommand
 
 /** The line for a POSIX shell. `prefix` precedes the arguments of each command: the program and its options. */
 export function commandLine({ pipeline }: AdvisedCommand, prefix: readonly string[]): string {
-  return pipeline.map((words) => [...prefix, ...words].map(quoteWord).join(" ")).join(" | ");
+  return pipeline.map((words) => [...prefix, ...words].map(quoteShownWord).join(" ")).join(" | ");
 }
 
 /** The advice for a terminal, with each command in quotes. */

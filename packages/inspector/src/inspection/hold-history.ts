@@ -1,10 +1,8 @@
+import { holdGroupOf, maxEndedHolds } from "../hold-groups.ts";
 import type { HoldRecord, Item, Participant } from "../view.ts";
 import type { ItemChange } from "./items.ts";
 import { identityOf } from "./layouts/participant.ts";
 import type { Sessions } from "./sessions.ts";
-
-/** The maximum number of ended holds to retain. */
-const maxEnded = 5_000;
 
 /** A lock, leadership or shard that a participant holds. */
 interface Holding extends Pick<HoldRecord, "kind" | "path" | "shard" | "party"> {}
@@ -15,6 +13,8 @@ export class HoldHistory {
   readonly #active = new Map<string, HoldRecord>();
   /** By id, in the order in which they ended. */
   readonly #ended = new Map<number, HoldRecord>();
+  /** By group: the ended holds, by id, oldest first. */
+  readonly #groups = new Map<string, Map<number, HoldRecord>>();
   /**
    * By session: the ids of ended holds that their session is not known to have outlasted. The sessions of a busy lock
    * reappear too often for a full scan.
@@ -87,11 +87,16 @@ export class HoldHistory {
   }
 
   #keep(hold: HoldRecord): HoldRecord {
+    const [before, key] = [this.#ended.get(hold.id), holdGroupOf(hold)];
+    if (before !== undefined && holdGroupOf(before) !== key) this.#groups.get(holdGroupOf(before))?.delete(hold.id);
+    const group = this.#groups.get(key) ?? new Map<number, HoldRecord>();
+    this.#groups.set(key, group.set(hold.id, hold));
     this.#ended.set(hold.id, hold);
     if (hold.end === "deleted") this.#dropUnconfirmed(hold);
     else this.#addUnconfirmed(hold);
-    const [oldest] = this.#ended.values();
-    if (this.#ended.size > maxEnded && oldest !== undefined) {
+    const [oldest] = group.values();
+    if (group.size > maxEndedHolds && oldest !== undefined) {
+      group.delete(oldest.id);
       this.#ended.delete(oldest.id);
       this.#dropUnconfirmed(oldest);
       if (this.#lastEnded.get(resourceOf(oldest))?.id === oldest.id) this.#lastEnded.delete(resourceOf(oldest));

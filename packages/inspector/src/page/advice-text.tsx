@@ -21,10 +21,11 @@ export function AdviceText({ advice, class: style }: AdviceProps): JSX.Element {
 }
 
 function Command({ line }: { readonly line: string }): JSX.Element {
+  // Each word is an element, so that a line does not break inside an option or at an escaped space.
+  const words: readonly string[] = line.match(/(?:\\.|[^ \\])+/gsu) ?? [];
   return (
     <span class="command">
-      {/* Focusable, so that it can be scrolled with the keyboard. */}
-      <code tabIndex={0}>{line}</code>
+      <code>{words.flatMap((word, index) => [index > 0 && " ", <span key={index}>{word}</span>])}</code>
       <button type="button" class="small" onClick={() => void copy(line)}>
         Copy
       </button>

@@ -32,6 +32,10 @@ class Scenario {
     return changed;
   }
 
+  lost(id: number): void {
+    this.#history.lost(id);
+  }
+
   get all(): readonly HoldRecord[] {
     return [...this.#history];
   }
@@ -75,6 +79,21 @@ test("HoldHistory retains the last 5,000 ended holds", () => {
   }
   expect(scenario.all).toHaveLength(5_001);
   expect(scenario.all[0]).toMatchObject({ id: 11 });
+});
+
+test("a busy lock displaces neither a leadership nor a lost hold from HoldHistory", () => {
+  const scenario = new Scenario();
+  const holds = scenario.at(0, { "/e/a-latch-0000000001": 2n, "/lost/a-lock-0000000001": 3n });
+  scenario.at(1, {});
+  for (const { id, kind } of holds) if (kind === "lock") scenario.lost(id);
+  for (let round = 2; round <= 5_010; round++) {
+    scenario.at(round, { [`/l/a-lock-${String(round).padStart(10, "0")}`]: 1n });
+  }
+  expect(scenario.all.filter(({ path }) => path !== "/l")).toMatchObject([
+    { kind: "leader", end: "unknown" },
+    { kind: "lock", end: "lost" },
+  ]);
+  expect(scenario.all).toHaveLength(5_003);
 });
 
 test("a permit's hold starts after the hold that it replaces, even if a later update brings it", () => {

@@ -88,7 +88,7 @@ test("holdDuration() rounds an upper bound up, and a known duration down", () =>
 
 test.for([
   ["the inspector's start if no hold was dropped", 2, 10, 5],
-  ["the oldest retained handover if the inspector has dropped holds", 7, 10, 70],
+  ["the oldest retained handover if the inspector has dropped holds", 7, 5_000, 70],
   ["the oldest retained handover if the page has dropped holds", 2, 20_000, 20_020],
 ] as const)("recordedSinceMs is %s", ([, firstId, length, expected]) => {
   const current = { id: 1, kind: "lock", path: "/a", party: participant("ada"), fromMs: 0 } as const;
@@ -96,4 +96,14 @@ test.for([
   apply({ ...nothing, loadedMs: 5, tenures: [current, ...ended] });
   expect(holdRecords.value.get(1)).toBe(current);
   expect(recordedSinceMs.value).toBe(expected);
+});
+
+test("a busy lock displaces neither a leadership nor a lost hold from the page, and recordedSinceMs follows the lock", () => {
+  const hold = { kind: "lock", path: "/a", party: participant("ada"), fromMs: 0 } as const;
+  const leadership = { ...hold, id: 1, kind: "leader", toMs: 10 } as const;
+  const lost = { ...hold, id: 2, toMs: 20, end: "lost" } as const;
+  const busy = Array.from({ length: 20_001 }, (_, n) => ({ ...hold, id: 3 + n, toMs: 10 * (3 + n) }));
+  apply({ ...nothing, tenures: [leadership, lost, ...busy] });
+  expect([holdRecords.value.get(1), holdRecords.value.get(2)]).toEqual([leadership, lost]);
+  expect(recordedSinceMs.value).toBe(20_030);
 });

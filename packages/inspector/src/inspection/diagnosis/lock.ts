@@ -35,17 +35,19 @@ function adviceFor({ path, type, holders }: LockItem, holder: Participant): Advi
   const isShared = type === "read-write" && holders.some(({ session }) => session !== holder.session);
   const unlock = ["unlock", path, ...(isShared ? [] : ["--holder", holder.session])];
   const force = command([...unlock, "--force"]);
-  const risk = "may still be working when the next one starts";
+  const risk = "A holder that loses the lock may still be working when the next one starts.";
   if (isShared) {
     const check = "Check whether the holders are stuck, and stop their processes if so. ";
-    return [check, force, ` takes the lock from all of them, but a holder ${risk}.`];
+    return [check, `${risk} To take the lock from all of them anyway: `, force];
   }
   return [
     "Check whether the holder is stuck. ",
-    ...(type === "mutex" && holder.asked !== true ? [command(unlock), " asks it to release the lock. "] : []),
+    ...(type === "mutex" && holder.asked !== true
+      ? ["To ask it to release the lock, run ", command(unlock), " and wait. "]
+      : []),
     "If it does not release the lock, stop its process. ",
+    `${risk} To take the lock from it anyway: `,
     force,
-    ` takes the lock from it, but the holder ${risk}.`,
   ];
 }
 
