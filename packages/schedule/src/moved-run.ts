@@ -8,13 +8,21 @@ import { instant } from "./wall-clock.ts";
  * Replaces the stored spec. If that moves the only run of a period into the past, the run is due, and after it has
  * started it counts as that period's run under any later spec.
  */
-export function replaceSpec(state: ScheduleState, timetable: ScheduleSpec, replacedAt: number): ScheduleState {
+export function replaceSpec(stored: ScheduleState, timetable: ScheduleSpec, replacedAt: number): ScheduleState {
+  const state = withoutOmittedTime(stored, replacedAt);
   const moved = movedRun(state, timetable, replacedAt);
   // An earlier change may have settled a later time.
   if (moved !== undefined) return { ...state, timetable, moved, settledUntil: instant(moved.at - 1) };
   const next = { ...state, timetable, settledUntil: instant(Math.max(state.settledUntil.getTime(), replacedAt)) };
   const repeated = repeatedRun(state, timetable, replacedAt);
   return repeated === undefined ? next : { ...next, started: union([...(state.started ?? []), [repeated, repeated]]) };
+}
+
+/** A time that was omitted for a moved run belongs to the spec that is being replaced. */
+function withoutOmittedTime(state: ScheduleState, replacedAt: number): ScheduleState {
+  const omitted = state.timetable && repeatedRun(state, state.timetable, replacedAt);
+  if (omitted === undefined || state.fires.some(({ at }) => at.getTime() === omitted)) return state;
+  return { ...state, started: (state.started ?? []).filter(([from, to]) => from !== omitted || to !== omitted) };
 }
 
 /** The last time of the new spec, if the change would leave a period without the run that the old spec has in it. */
@@ -38,7 +46,7 @@ function movedRun(state: ScheduleState, spec: ScheduleSpec, replacedAt: number):
   return period && { at, period: period.name };
 }
 
-/** The next time of the new spec, if that is its last time in a period whose moved run has started. */
+/** The next time of the spec, if that is its only time in a period whose moved run has started. */
 function repeatedRun(
   { moved, started = [] }: ScheduleState,
   spec: ScheduleSpec,
@@ -48,7 +56,8 @@ function repeatedRun(
   const times = tryTimesOf(spec);
   const next = times?.after(replacedAt);
   if (next === undefined || !isInPeriod(moved.period, next, spec.timeZone)) return undefined;
-  return isInPeriod(moved.period, times?.after(next), spec.timeZone) ? undefined : next;
+  const neighbours = [times?.upTo(next - 1), times?.after(next)];
+  return neighbours.some((time) => isInPeriod(moved.period, time, spec.timeZone)) ? undefined : next;
 }
 
 /** The last scheduled time up to `end` whose run has started, or 0. Earlier releases store only the history. */

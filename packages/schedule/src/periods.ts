@@ -17,6 +17,7 @@ export function periodsOf(time: number | undefined, timeZone = "UTC"): Period[] 
   const fields = { year: "numeric", month: "numeric", day: "numeric", minute: "numeric" } as const;
   const parts = new Intl.DateTimeFormat("en-US", { ...fields, timeZone }).formatToParts(time);
   const field = (name: keyof typeof fields): number => Number(parts.find(({ type }) => type === name)?.value);
+  // oxlint-disable-next-line no-restricted-globals -- calendar arithmetic, which reads no clock
   const day = Date.UTC(field("year"), field("month") - 1, field("day")) / dayMs;
   return [
     { name: `hour ${Math.floor(time / 60_000) - field("minute")}`, lengthMs: hourMs },

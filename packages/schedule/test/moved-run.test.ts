@@ -87,3 +87,22 @@ it.each([
   ];
   expect(runsOf(deploys, "12T00:00", catchUp)).toEqual(runs);
 });
+
+it("nextStep() starts the time that a rollback has omitted if a more frequent spec follows", () => {
+  const deploys: Deploy[] = [
+    ["10T01:00", daily(18)],
+    ["10T12:00", daily(3)],
+    ["10T13:00", daily(18)],
+    ["10T17:30", hourly("0")],
+  ];
+  expect(runsOf(deploys, "10T19:30")).toEqual(["10T03:00", "10T18:00", "10T19:00"]);
+});
+
+it("nextStep() omits no time of a more frequent spec at the end of a moved run's period", () => {
+  const deploys: Deploy[] = [
+    ["13T01:00", cron("0 9 * * FRI")],
+    ["15T12:00", cron("0 9 * * MON")],
+    ["18T12:00", daily(9)],
+  ];
+  expect(runsOf(deploys, "20T12:00")).toEqual(["13T09:00", "19T09:00", "20T09:00"]);
+});
