@@ -122,20 +122,20 @@ async function show({ client, out, signal }: Connected, path: string): Promise<n
   });
   const head = ["SCHEDULED", "STATE", "BY", "DURATION", ...(history.some(({ error }) => error) ? ["ERROR"] : [])];
   await out.table(head, [...upcoming, ...waiting, ...past]);
-  for (const problem of problems) out.warn(safeLine(problem));
+  for (const { message, advice } of problems) out.warn(safeLine(`${message}. ${advice}`));
 }
 
 /** The problems that keep the schedule's runs from starting, as `quorate check` reports them. */
 async function stallsOf(
   { client, signal }: Pick<Connected, "client" | "signal">,
   path: string,
-): Promise<readonly string[]> {
+): Promise<readonly (Omit<Problem, "advice"> & { readonly advice: string })[]> {
   const { adviceText, checkTree } = await import("@quorate/inspector/parts");
   const checked = await catchNoAuth(checkTree(client, path, { signal, confirmMs: 0 }));
   if (checked === "unreadable") return [];
   return checked.problems
     .filter((one) => one.path === path && stallCodes.includes(one.code))
-    .map(({ message, advice }) => `${message}. ${adviceText(advice, () => ["quorate"])}`);
+    .map((problem) => ({ ...problem, advice: adviceText(problem.advice, () => ["quorate"]) }));
 }
 
 const stallCodes: readonly Problem["code"][] = ["schedule-no-processes", "schedule-overdue"];

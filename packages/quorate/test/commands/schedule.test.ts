@@ -63,7 +63,9 @@ test("schedule warns and exits with status 0 if all processes of the schedule ar
   const shown = await call(["schedule", "/orphan"], server);
   expect(shown).toMatchObject({ status: 0, stderr: expect.stringContaining("warning: no process runs this schedule") });
   const { problems } = JSON.parse((await call(["schedule", "/orphan", "--json"], server)).stdout);
-  expect(problems).toMatchObject([{ code: "schedule-no-processes" }]);
+  expect(problems).toMatchObject([
+    { code: "schedule-no-processes", advice: expect.stringContaining("Start a process") },
+  ]);
 });
 
 test("schedule pause, resume and trigger change the stored schedule, and schedule shows the result", async () => {
