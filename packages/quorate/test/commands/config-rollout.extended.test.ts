@@ -211,10 +211,15 @@ test.each([
   ["no history", ["--ephemeral"]],
 ])("export of a configuration with %s and %j is the same with reports", async (history, options) => {
   if (history === "no history") await client.delete("/config/.history", { recursive: true });
-  const before = await call(["export", ...options], server);
+  // The directory's sequence counter counts the create of `.history`.
+  const exported = async () => {
+    const result = await call(["export", ...options], server);
+    return { ...result, stdout: result.stdout.replaceAll(/"counter": \d+/g, '"counter": 0') };
+  };
+  const before = await exported();
   await using _ = await instance("a");
   await client.create(`${reports}/unreadable`, "", { acl: [{ perms: 2, id: { scheme: "world", id: "anyone" } }] });
-  expect(await call(["export", ...options], server)).toEqual(before);
+  expect(await exported()).toEqual(before);
   expect(before.stdout.includes(".history")).toBe(history === "a history");
 });
 
