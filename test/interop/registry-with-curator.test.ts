@@ -134,8 +134,9 @@ describePeer("Apache Curator", (server) => {
     const jvmWords = "jvm h:1:null PERMANENT enabled - {zone=eu}";
     await a.call("sync", basePath);
     expect(await listed()).toEqual([jvmWords, "node n:2:3 STATIC enabled https://n:2/x {zone=us, version=2}"]);
+    // Unlike Curator, `resolve()` takes the port that belongs to the scheme.
     await eventually(() =>
-      expect(orders.instances.map((instance) => orders.resolve(instance).href)).toContain("https://n:2/x"),
+      expect(orders.instances.map((instance) => orders.resolve(instance).href)).toContain("https://n:3/x"),
     );
     await node.update({ enabled: false });
     await eventually(async () =>
