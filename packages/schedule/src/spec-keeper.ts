@@ -10,7 +10,7 @@ import { isSameSpec, type ScheduleSpec } from "./spec.ts";
  * `run-<digest of the spec>-<random>`. Earlier releases attribute a name of this prefix and length to the schedule.
  * Their inspector would show an ephemeral znode with any other name as the member of a group.
  */
-const specName = /^run-[\da-f]{16}-[\da-f]{19}$/;
+export const specName: RegExp = /^run-[\da-f]{16}-[\da-f]{19}$/;
 
 function prefixOf({ cron, timeZone, every }: ScheduleSpec): string {
   return `run-${createHash("sha256").update(JSON.stringify({ cron, timeZone, every })).digest("hex").slice(0, 16)}-`;

@@ -1,6 +1,7 @@
 /** What the check for unlisted znodes costs a connection that uses an existing directory for the first time. */
 import { type Client, connect, wireDriver } from "@quorate/core";
 import { Mutex, Semaphore } from "@quorate/lock";
+import { Schedule } from "@quorate/schedule";
 import { WorkerId } from "@quorate/sync";
 import { simulate } from "@quorate/testing/simulation";
 import { expect, test } from "vitest";
@@ -120,6 +121,20 @@ test("calls that time out in a queue that is too long to check poll its director
     for (let count = 0; count < 5; count++)
       await expect(mutex(client).acquire({ timeoutMs: 3_000 })).rejects.toMatchObject({ code: "TIMEOUT" });
     expect(sent.length).toBeLessThanOrEqual(5 * 15);
+  }));
+
+test("30 participants of a schedule do not read each other's znodes to check its directory", () =>
+  simulate(runs(1), async (world) => {
+    const sent: string[] = [];
+    const clients = await connectDistant(world.ensemble({ members: 1 }).connectString, 30, sent);
+    const stop = new AbortController();
+    const running = clients.map((client) =>
+      new Schedule(client, "/job", { every: "1s" }).run(() => {}, { signal: stop.signal }),
+    );
+    await sleep(5_000);
+    stop.abort();
+    await Promise.allSettled(running);
+    expect(sent.filter((op) => op === "exists").length).toBeLessThan(30 * 15);
   }));
 
 test("50 clients that take worker ids together send at most 40 requests each, and few counts of descendants", () =>

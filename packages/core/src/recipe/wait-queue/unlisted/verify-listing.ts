@@ -115,7 +115,7 @@ export async function listNested(
 /** The paths below a directory. Each precedes its parent. */
 interface Tree {
   readonly contenders: readonly string[];
-  /** The contenders of other queues in the directory. */
+  /** The ephemeral children that match `siblingPattern`. */
   readonly siblings: readonly string[];
   readonly others: readonly string[];
   /** The directory's last change of children, read before them. */
