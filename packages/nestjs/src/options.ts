@@ -15,6 +15,10 @@ export interface QuorateModuleOptions extends ConnectOptions {
    *
    * Locks are awaited, and their callbacks are asked to stop, as in `client.shutdown()` with this timeout. But a locked
    * method is awaited whatever its age, and one that starts during the wait for other locks can add this time again.
+   * A lifelong method is asked to stop 10 s before the timeout, or after half of the remaining time if that is later.
+   *
+   * Without this option, the `onModuleDestroy()` hooks start after at most 10 s, or after 7 s if a lock is held. After
+   * a signal, the wait for jobs continues after those hooks.
    *
    * The HTTP server gets at least 1 s for its requests. If the time ends there, calls that wait for a lock reject with
    * AbortedError. Calls that hold a lock get one more second; then the client closes early, and they reject too.
