@@ -101,6 +101,9 @@ interface ResetAttempt {
  * Opens after a given number of count-downs, and stays open. The znode holds the count as decimal digits, and each
  * count-down is a persistent child named by its id. The first client to use the latch creates the znode.
  *
+ * With a child for each count-down, the servers reject a duplicate id. If the latch were a number that clients
+ * decrement, a client could not find out whether a count-down with a lost response was applied.
+ *
  * @example
  * ```ts
  * const imports = new CountDownLatch(client, "/latches/imports", { count: 3 });

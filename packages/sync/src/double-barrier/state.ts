@@ -1,3 +1,21 @@
+/**
+ * Curator's double barrier does not report which members crashed after entering. A crashed round leaves its `ready`,
+ * which lets the next member pass alone, and slow members mistake the next round's members for their own. So this
+ * barrier also stores its round, in data that Curator and kazoo ignore:
+ *
+ * - The last member to arrive creates `ready` with the roster, in a transaction that checks every member's znode.
+ * - A member that arrives late or leaves updates `ready` with a version check, in the same transaction as its own
+ *   znode. Members that leave concurrently all write that znode, so some of them have to retry.
+ * - The last member to leave deletes `ready`, and atomically records the end of the round in the barrier's znode. The
+ *   other members read it there, so they never mistake the next round for their own.
+ *
+ * Children of `ready` would prevent Curator from deleting it. Siblings of the barrier would need permissions on its
+ * parent. If every member watched all others, n members would need n² watches, and would still miss events during a
+ * disconnect.
+ *
+ * @module
+ */
+
 import { type Client, ConnectionLossError, type Session, type Transaction } from "@quorate/core";
 import { fieldsOf, joinPath, readInOrder, tryParseJson, unlessAborted } from "@quorate/core/internal";
 import { ignoreNoNode, isConflict, retryInSession } from "@quorate/core/recipe";

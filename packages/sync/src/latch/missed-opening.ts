@@ -8,7 +8,10 @@
 import type { Session, Stat } from "@quorate/core";
 import { joinPath, type OneShot, watchOnce } from "@quorate/core/internal";
 
-/** The child that the reset of an open latch creates and deletes in its transaction. No read ever finds it. */
+/**
+ * The child that the reset of an open latch creates and deletes in its transaction. No read ever finds it. A child that
+ * stayed would count as a count-down.
+ */
 export const markerName = "_quorate_opened_";
 
 /** Watches for the marker. It uses a one-shot watch, whose event every driver reports even if the znode is gone again. */
