@@ -51,6 +51,7 @@ export function listQueue(): Command {
     const idle = ready + delayed + claimed + deadLettered === 0 ? await noteIdlePath(run, path, "queues") : undefined;
     const incomplete = reportIncomplete(out, { unreadable: [...unreadable] });
     const claims = joinPath(path, "claims");
+    // If `claims` is unreadable, `stats` counts the claimed items as ready. The JSON omits a holder that is not known.
     const areClaimsKnown = !unreadable.has(claims);
     // The id of an earlier release's item is its name with a suffix.
     const isHolderKnown = ({ id }: SeenItem<Uint8Array>): boolean =>
