@@ -34,7 +34,17 @@ const maxRemembered = 20_000;
 /** A crash ends all loops of a process, so they share one set. A simulated process has one for each client. */
 const jobsByProcess = new WeakMap<object, Set<Job>>();
 
-/** Keeps suspects apart, and lets a last attempt count only while it is the only job. Other items are not postponed. */
+/**
+ * Keeps suspects apart, and lets a last attempt count only while it is the only job. Other items are not postponed.
+ *
+ * A job runs at most 2 × `maxAttempts` + 6 times: once for each attempt, once for each refund, and once more if its
+ * first crash came in its last attempt. After a refund, a value of `item.attempts` repeats, so only `item.fencingToken`
+ * identifies a delivery. A release without a delay uses up a refund, but does not make the item a suspect. At a hard
+ * quota there are no refunds.
+ *
+ * The gate covers all `run()` loops of a process, but not those of other worker threads. `consume()` and `take()`
+ * neither separate suspects nor exceed `maxAttempts`.
+ */
 export class SuspectGate {
   readonly #parts: ConsumerParts<unknown>;
   readonly #jobs: Set<Job>;
