@@ -3,12 +3,12 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { typeErrors } from "../docs/compile.ts";
 
-/** The names that the user docs of the last release import or present as the recipe toolkit, by import path. */
+/** The names that the user docs of the last release, b4f25d04, import or present as the recipe toolkit. */
 const documented = {
   "@quorate/config": "Client ConfigTree ConfigWatcher",
   "@quorate/core": `
     AbortedError BadVersionError Client connect ConnectionLossError creatorAcl digestAcl Lease LeaseLostError
-    NoAuthError NoNodeError Permission QuorateError TimeoutError znodePath`,
+    NoAuthError NoNodeError Permission QuorateError Session TimeoutError znodePath`,
   "@quorate/core/recipe": `
     acquireLease CallOptions codecOf compareAndSet CompositeLease deleteOwnNode EphemeralNode Format ignoreNoNode
     InvalidValueError isConflict isPermanentError keepAlive Lease NodeLease readNewest retryAcrossSessions
