@@ -1,9 +1,11 @@
-import { connect } from "@quorate/core";
+import { ConfigWatcher } from "@quorate/config";
+import { type Client, connect } from "@quorate/core";
+import { envCodec } from "./env-codec.ts";
 import { openLimits } from "./limits.ts";
 
 /**
  * An operator changes the limits while a service runs. The service applies valid changes immediately and ignores
- * invalid ones.
+ * invalid ones. It also keeps settings in a `.env` file, through a custom codec.
  */
 export async function main(servers: string): Promise<void> {
   await using service = await connect(servers);
@@ -30,4 +32,12 @@ export async function main(servers: string): Promise<void> {
 
   await panel.set({ requestsPerSecond: 300 });
   console.log(`updated limits: ${JSON.stringify((await changes.next()).value?.value)}`);
+
+  await updateEnvFile(service);
+}
+
+async function updateEnvFile(client: Client): Promise<void> {
+  await using env = await ConfigWatcher.open(client, "/config/env", { codec: envCodec, default: { HOST: "db" } });
+  await env.update((draft) => ({ ...draft, PORT: "5432" }));
+  console.log(`.env settings: ${JSON.stringify(env.value)}`);
 }
