@@ -20,8 +20,9 @@ const rounds = 16;
 
 /**
  * Finds an unreadable znode that overrides a key on which the schema's output depends, under whatever name. A Standard
- * Schema does not list its keys, so this validates the input again without the key. It never invents a value, because
- * a schema may act on one, as by reading a file.
+ * Schema does not list its keys, so this validates the input again without the key. It never invents a value, because a
+ * schema may act on one, as by reading a file. So it misses a renamed key that no readable layer or `default` has, and
+ * one for which the schema's own default gives the same output.
  */
 export function findKeyInUse(
   keys: readonly UnreadableKey[],
