@@ -40,7 +40,9 @@ interface Probe {
  * dispatcher cannot connect to that instance until the instance registers again.
  *
  * A pool with a connection limit can lose the requests in its queue when a handshake fails. So until an instance's name
- * is known, only one request at a time is passed to its origin.
+ * is known, only one request at a time is passed to its origin. The waiting requests move to another instance if that
+ * request finds a certificate for neither name or reaches undici's connect timeout, or if two requests get the same
+ * error. Without another instance, they fail.
  */
 export class ServerNames {
   /** Whether an instance's last request verified the URL's name, and not the address. */
