@@ -5,7 +5,7 @@
  *
  * @module
  */
-import { sharedState } from "../runtime/realm.ts";
+import { clientLocal } from "./client-local.ts";
 import type { ConnectionState } from "./connection-state.ts";
 
 /** A client, or a wrapper of one. */
@@ -14,16 +14,15 @@ export interface ClientState {
   readonly closed: Promise<unknown>;
 }
 
-/** By `client.closed`, which a wrapper shares with its client. */
-const readers = sharedState("provisional-states", () => new WeakMap<object, () => ConnectionState>());
+const readerOf = clientLocal("provisional-state-readers", (): { read?: () => ConnectionState } => ({}));
 
 export function provideProvisionalState(client: ClientState, read: () => ConnectionState): void {
-  readers.set(client.closed, read);
+  readerOf(client).read = read;
 }
 
 /** The state that `client.state` would return. A test's fake client has only that property. */
 export function provisionalState(client: ClientState): ConnectionState {
-  return readers.get(client.closed)?.() ?? client.state;
+  return readerOf(client).read?.() ?? client.state;
 }
 
 export function isClosed(client: ClientState): boolean {

@@ -1,8 +1,7 @@
 import { describeValue } from "../arguments/describe-value.ts";
 import type { Client } from "../client/client.ts";
+import { clientLocal } from "../client/client-local.ts";
 import { InvalidArgumentError } from "../errors/client-errors.ts";
-import { sharedState } from "../runtime/realm.ts";
-import { drainOf } from "../shutdown/drain.ts";
 
 /** The signals that end a `run()` call. The caller's signal aborts before the one that is derived from it. */
 type StopSignals = readonly (AbortSignal | undefined)[];
@@ -12,7 +11,7 @@ function isActive(signals: StopSignals | undefined): boolean {
 }
 
 /** The signals of each client's `run()` calls, by recipe, path and id. */
-const activeRuns = sharedState("active-runs", () => new WeakMap<object, Map<string, StopSignals>>());
+const activeRunsOf = clientLocal("active-runs", () => new Map<string, StopSignals>());
 
 /**
  * Records a `run()` call as active until one of its signals aborts. Two calls of one client with the same path and id are
@@ -27,10 +26,7 @@ export function activateRun(
   signals: StopSignals,
 ): () => void {
   if (!isActive(signals)) return () => {};
-  // A wrapper of a client has the drain of that client.
-  const owner = drainOf(client);
-  const runs = activeRuns.get(owner) ?? new Map<string, StopSignals>();
-  activeRuns.set(owner, runs);
+  const runs = activeRunsOf(client);
   const key = JSON.stringify([recipe, path, id]);
   if (isActive(runs.get(key))) {
     const role = recipe === "shards" ? "member" : "participant";

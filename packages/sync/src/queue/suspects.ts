@@ -1,5 +1,5 @@
 import type { Client } from "@quorate/core";
-import { isClosed, isSimulated, pause, settledSignal, timers } from "@quorate/core/internal";
+import { clientLocal, isClosed, isSimulated, pause, settledSignal, timers } from "@quorate/core/internal";
 import type { Claim, ReadItem } from "./claim.ts";
 import type { ClaimGate, ConsumerParts } from "./consumer.ts";
 import { attemptsSoFar, compareItems, type ItemName, itemId } from "./item-name.ts";
@@ -31,8 +31,10 @@ const patienceMs = 30_000;
 const pollMs = 1_000;
 const maxRemembered = 20_000;
 
-/** A crash ends all loops of a process, so they share one set. A simulated process has one for each client. */
-const jobsByProcess = new WeakMap<object, Set<Job>>();
+/** A crash ends all loops of a process, so they share one set. */
+const jobsOfProcess = new Set<Job>();
+/** In a simulation, each client counts as a process. */
+const simulatedJobsOf = clientLocal("simulated-queue-jobs", () => new Set<Job>());
 
 /**
  * Keeps suspects apart, and lets a last attempt count only while it is the only job. Other items are not postponed.
@@ -56,9 +58,7 @@ export class SuspectGate {
 
   constructor(parts: ConsumerParts<unknown>) {
     this.#parts = parts;
-    const process = isSimulated() ? parts.client : globalThis;
-    this.#jobs = jobsByProcess.get(process) ?? new Set();
-    jobsByProcess.set(process, this.#jobs);
+    this.#jobs = isSimulated() ? simulatedJobsOf(parts.client) : jobsOfProcess;
   }
 
   /** A `ClaimGate`. `callback` returns the promise of the slot's latest callback. */

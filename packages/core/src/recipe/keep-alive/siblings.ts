@@ -1,5 +1,5 @@
 import type { Client } from "../../client/client.ts";
-import { sharedState } from "../../runtime/realm.ts";
+import { clientLocal } from "../../client/client-local.ts";
 
 /** One of a client's keepers of the same path. */
 export interface Sibling {
@@ -15,7 +15,7 @@ export interface Sibling {
   rewrite(): void;
 }
 
-const keepers = sharedState("keepers", () => new WeakMap<Client, Map<string, Set<Sibling>>>());
+const keepersOf = clientLocal("keepers", () => new Map<string, Set<Sibling>>());
 
 /**
  * The other keepers of a path in the same client, such as that of a call that timed out and that of its retry. They
@@ -27,10 +27,9 @@ export class Siblings {
   readonly #self: Sibling;
 
   constructor(client: Client, path: string, self: Sibling) {
-    this.#paths = keepers.get(client) ?? new Map();
+    this.#paths = keepersOf(client);
     this.#path = path;
     this.#self = self;
-    keepers.set(client, this.#paths);
     this.join();
   }
 

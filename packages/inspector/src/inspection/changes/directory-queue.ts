@@ -1,5 +1,5 @@
 import type { Client } from "@quorate/core";
-import { AttemptQueue } from "@quorate/core/internal";
+import { AttemptQueue, clientLocal } from "@quorate/core/internal";
 
 /** An attempt takes several round trips, and never waits for another attempt. */
 const maxExclusiveMs = 10_000;
@@ -9,7 +9,7 @@ interface SharedQueue {
   users: number;
 }
 
-const queuesByClient = new WeakMap<Client, Map<string, SharedQueue>>();
+const queuesOf = clientLocal("directory-queues", () => new Map<string, SharedQueue>());
 
 /** Runs a client's attempts to change one service directory one at a time, in order. */
 export async function queueAttempt<T>(
@@ -18,8 +18,7 @@ export async function queueAttempt<T>(
   signal: AbortSignal | undefined,
   attempt: () => Promise<T>,
 ): Promise<T> {
-  const queues = queuesByClient.get(client) ?? new Map<string, SharedQueue>();
-  queuesByClient.set(client, queues);
+  const queues = queuesOf(client);
   const shared = queues.get(directory) ?? { queue: new AttemptQueue(maxExclusiveMs), users: 0 };
   queues.set(directory, shared);
   shared.users++;
