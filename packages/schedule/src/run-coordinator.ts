@@ -3,6 +3,7 @@ import {
   checkClient,
   defaultParticipantId,
   drainOf,
+  forgetOldest,
   invalidArgument,
   isConnected,
   joinPath,
@@ -54,7 +55,7 @@ class Task {
 
   remember(at: Date): void {
     this.#claimed.add(at.getTime());
-    if (this.#claimed.size > knownLimit) this.#claimed.delete(this.#claimed.values().next().value as number);
+    forgetOldest(this.#claimed, knownLimit);
   }
 
   /** Whether a process with a correct clock still runs the task. If none does, an early run is better than no run. */

@@ -2,6 +2,7 @@ import { CreateMode, type MultiOperation, type Operation } from "@quorate/protoc
 import { EphemeralLimitError } from "../errors/client-errors.ts";
 import { hasUnknownOutcome } from "../errors/outcome.ts";
 import { NodeExistsError, NoNodeError } from "../errors/server-errors.ts";
+import { forgetOldest } from "../runtime/forget-oldest.ts";
 import { timers } from "../time/timers.ts";
 import { nodeName, prefixesOf } from "../znode/path.ts";
 import { type EphemeralsLink, listEphemerals } from "./list-ephemerals.ts";
@@ -263,8 +264,8 @@ export class EphemeralLedger {
     if (this.#link.capabilities.has("ephemerals")) return;
     const paths = this.#recentlyDeleted;
     paths.delete(path);
-    const [oldest] = paths.add(path);
-    if (paths.size > maxRecentlyDeleted) paths.delete(oldest as string);
+    paths.add(path);
+    forgetOldest(paths, maxRecentlyDeleted);
   }
 
   #applied(write: Operation | MultiOperation, result: unknown): void {

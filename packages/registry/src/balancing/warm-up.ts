@@ -1,3 +1,4 @@
+import { forgetOldest } from "@quorate/core/internal";
 import { registrationKey, type ServiceInstance } from "../entry/service-instance.ts";
 
 /** The share that a new instance starts with, like Dubbo's weight of 1 in 100. */
@@ -58,7 +59,7 @@ export class WarmUp {
 
   #remember(key: string, path: string): void {
     this.#removed.set(key, this.#since.get(path) ?? Number.NEGATIVE_INFINITY);
-    if (this.#removed.size > maxRemembered) this.#removed.delete(this.#removed.keys().next().value as string);
+    forgetOldest(this.#removed, maxRemembered);
   }
 
   #progress(since: number | undefined, now: number): number {

@@ -1,5 +1,5 @@
 import type { Session } from "@quorate/core";
-import { catchNoAuth, joinPath, readInOrder, sessionLocal } from "@quorate/core/internal";
+import { catchNoAuth, forgetOldest, joinPath, readInOrder, sessionLocal } from "@quorate/core/internal";
 import { ignoreNoNode } from "@quorate/core/recipe";
 
 /** The czxids of count-downs, by id. */
@@ -21,7 +21,7 @@ export async function rankOf(session: Session, path: string, id: string, czxid: 
   const order = orders.get(path) ?? new CountDownOrder(session, path);
   orders.delete(path);
   orders.set(path, order);
-  if (orders.size > maxLatches) orders.delete(orders.keys().next().value as string);
+  forgetOldest(orders, maxLatches);
   const czxids = await order.including(id, czxid);
   return czxids && [...czxids.values()].filter((other) => other <= czxid).length;
 }

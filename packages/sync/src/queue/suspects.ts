@@ -1,5 +1,5 @@
 import type { Client } from "@quorate/core";
-import { clientLocal, isClosed, isSimulated, pause, settledSignal, timers } from "@quorate/core/internal";
+import { clientLocal, forgetOldest, isClosed, isSimulated, pause, settledSignal, timers } from "@quorate/core/internal";
 import type { Claim, ReadItem } from "./claim.ts";
 import type { ClaimGate, ConsumerParts } from "./consumer.ts";
 import { attemptsSoFar, compareItems, type ItemName, itemId } from "./item-name.ts";
@@ -97,7 +97,7 @@ export class SuspectGate {
   /** Records a delivery. If this loop reads the item again, the delivery did not kill the process. */
   remember({ id, attempts }: QueueItem<unknown>): void {
     this.#deliveries.set(id, attempts);
-    if (this.#deliveries.size > maxRemembered) this.#deliveries.delete(this.#deliveries.keys().next().value ?? id);
+    forgetOldest(this.#deliveries, maxRemembered);
   }
 
   forget({ id }: QueueItem<unknown>): void {

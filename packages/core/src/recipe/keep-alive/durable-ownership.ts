@@ -4,6 +4,7 @@ import { isPermanentError } from "../../errors/classify.ts";
 import { hasUnknownOutcome } from "../../errors/outcome.ts";
 import { catchNoAuth, ignoreNoNode, NodeExistsError } from "../../errors/server-errors.ts";
 import { statAt, type Transaction } from "../../operations/transaction.ts";
+import { forgetOldest } from "../../runtime/forget-oldest.ts";
 import type { Session } from "../../session/session.ts";
 import { joinPath } from "../../znode/path.ts";
 import { unlessAborted } from "../cleanup.ts";
@@ -124,8 +125,8 @@ export class DurableOwnership extends Ownership {
   }
 
   #remember(stat: Stat): void {
-    const [oldest] = this.#fingerprints.add(this.#fingerprintOf(stat));
-    if (this.#fingerprints.size > maxFingerprints) this.#fingerprints.delete(oldest as string);
+    this.#fingerprints.add(this.#fingerprintOf(stat));
+    forgetOldest(this.#fingerprints, maxFingerprints);
   }
 
   /**

@@ -1,4 +1,5 @@
 import type { Stat } from "@quorate/protocol";
+import { warnOnce } from "../../diagnostics/warning-limiter.ts";
 import { SequenceExhaustedError } from "../../errors/client-errors.ts";
 import { coreOf, type Session } from "../../session/session.ts";
 import { parentPath } from "../../znode/path.ts";
@@ -42,7 +43,7 @@ export function checkSequence(
   { path, sequence }: { readonly path: string; readonly sequence: number },
 ): Promise<void> | undefined {
   if (sequence === sequenceLimits.max || isJustWrapped(sequence)) return rejectIfStuck(session, parentPath(path));
-  if (sequence >= sequenceLimits.warning) warnOnce(session, parentPath(path), sequence);
+  if (sequence >= sequenceLimits.warning) warnOfHighCounter(session, parentPath(path), sequence);
   return undefined;
 }
 
@@ -54,17 +55,11 @@ async function rejectIfStuck(session: Session, directory: string): Promise<void>
   throw new SequenceExhaustedError(message, { op: "create", path: directory });
 }
 
-/**
- * The directories that each client has logged a warning for. The key is an object that all sessions of a client share.
- */
-const warned = new WeakMap<object, Set<string>>();
-
-function warnOnce(session: Session, directory: string, sequence: number): void {
+function warnOfHighCounter(session: Session, directory: string, sequence: number): void {
   const { watches, logger } = coreOf(session);
-  const directories = warned.get(watches) ?? new Set();
-  if (directories.has(directory)) return;
-  warned.set(watches, directories.add(directory));
-  logger.warn(`the sequence counter of ${directory} is at ${sequence} of ${sequenceLimits.max}: ${advice(directory)}`);
+  const message = `the sequence counter of ${directory} is at ${sequence} of ${sequenceLimits.max}: ${advice(directory)}`;
+  // All sessions of a client share its watches.
+  warnOnce(logger, message, { topic: directory, per: watches });
 }
 
 function advice(directory: string): string {

@@ -4,9 +4,11 @@
  *
  * @module
  */
+
 import { warnOnce } from "../../../diagnostics/warning-limiter.ts";
 import { InvalidArgumentError } from "../../../errors/client-errors.ts";
 import { NoAuthError } from "../../../errors/server-errors.ts";
+import { forgetOldest } from "../../../runtime/forget-oldest.ts";
 import { coreOf, type Session } from "../../../session/session.ts";
 import { sessionLocal } from "../../../session/session-local.ts";
 import {
@@ -29,16 +31,11 @@ interface Rival {
   readonly znode: string;
 }
 
-/** A set that forgets its oldest path when it is full, because a program can use a path for each key. */
-export class RecentPaths extends Set<string> {
-  override add(path: string): this {
-    if (this.size >= 10_000) this.delete(this.values().next().value as string);
-    return super.add(path);
-  }
-}
+/** How many checked paths a session remembers. A program can use a path for each key. */
+export const maxRememberedPaths = 10_000;
 
 /** The subdirectories that a session no longer lists: they hold the application's own znodes, or are unreadable. */
-const unrelatedOf = sessionLocal(() => new RecentPaths());
+const unrelatedOf = sessionLocal(() => new Set<string>());
 /** Contenders that share a listing also share the search of its subdirectories. */
 const searches = new WeakMap<Listing, Promise<Rival | undefined> | undefined>();
 const rivalsByError = new WeakMap<object, Rival & { readonly own: string; readonly path: string }>();
@@ -141,7 +138,10 @@ async function findLiveZnode(
   const names = await listIfReadable(session, directory);
   const [first] = sortContenders(names?.filter(isProtectedName) ?? [], marker);
   if (first !== undefined) return { kind, znode: joinPath(directory, first.name) };
-  if (names === undefined || names.length > 0) unrelatedOf(session).add(directory);
+  if (names === undefined || names.length > 0) {
+    unrelatedOf(session).add(directory);
+    forgetOldest(unrelatedOf(session), maxRememberedPaths);
+  }
   return undefined;
 }
 
@@ -169,5 +169,8 @@ function pathInUse(path: string, own: string, rival: Rival): InvalidArgumentErro
 /** Warns once for each pair of kinds, not for each key. */
 function warnOfWait(session: Session, path: string, own: string, kind: string): void {
   const conflict = `is also in use as a ${kind}, which blocks this ${own}`;
-  warnOnce(coreOf(session).logger, conflict, `${path} ${conflict}; use one kind on a path`, "other-recipe");
+  warnOnce(coreOf(session).logger, `${path} ${conflict}; use one kind on a path`, {
+    topic: conflict,
+    kind: "other-recipe",
+  });
 }

@@ -79,5 +79,5 @@ function warnOfServer(session: Session, directory: string): void {
   const server = `${info?.server.host}:${info?.server.port}`;
   const fault = `the server ${server} does not list a child of ${directory}, so contenders wait until that child is deleted`;
   const remedy = "to repair the server, stop it, move its version-2 directories away, and start it";
-  warnOnce(logger, `unlisted on ${server}`, `${fault}; ${remedy}`);
+  warnOnce(logger, `${fault}; ${remedy}`, { topic: `unlisted on ${server}` });
 }
