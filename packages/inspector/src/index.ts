@@ -1,1 +1,1 @@
-export { createInspector, type Inspector, type InspectorOptions } from "./inspector.ts";
+export { createInspector, type Inspector, type InspectorOptions, openInspector } from "./inspector.ts";

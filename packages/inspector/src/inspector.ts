@@ -1,7 +1,6 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Client } from "@quorate/core";
 import { checkObject } from "@quorate/core/internal";
-import { commandOptions } from "./command-line.ts";
 import { PageServer } from "./http/page-server.ts";
 import { Inspection, type InspectionOptions } from "./inspection/inspection.ts";
 
@@ -41,11 +40,25 @@ export interface InspectorOptions extends InspectionOptions {
  * createServer(inspector.handle).listen(8080, "127.0.0.1");
  * ```
  */
-export async function createInspector(client: Client, options: InspectorOptions = {}): Promise<Inspector> {
+export function createInspector(client: Client, options: InspectorOptions = {}): Promise<Inspector> {
+  return openInspector(client, options, undefined);
+}
+
+/**
+ * `createInspector()` for `quorate ui`.
+ *
+ * @param commandOptions the command's connection options, which the page repeats in each command that it advises
+ * @internal
+ */
+export async function openInspector(
+  client: Client,
+  options: InspectorOptions,
+  commandOptions: readonly string[] | undefined,
+): Promise<Inspector> {
   checkObject(options, { op: "createInspector" });
-  const { authorOf, [commandOptions]: words, ...others }: InspectorOptions & { [commandOptions]?: string[] } = options;
+  const { authorOf, ...others } = options;
   const inspection = await Inspection.open(client, others);
-  const server = new PageServer(inspection, options.allowChanges === true, authorOf, words);
+  const server = new PageServer(inspection, options.allowChanges === true, authorOf, commandOptions);
   const close = async (): Promise<void> => {
     server.close();
     await inspection.close();

@@ -31,7 +31,6 @@ import {
   retryIdempotent,
   validatePath,
   withCallerSignal,
-  withoutCreationTime,
 } from "@quorate/core/internal";
 import { type CallOptions, ignoreNoNode, withDeadline } from "@quorate/core/recipe";
 import { CountMismatchError } from "./count-mismatch.ts";
@@ -314,8 +313,8 @@ export class CountDownLatch {
       return (await client.create(child, token, { ...inner, acl })).stat.czxid;
     }
     const transaction = client.transaction().check(this.path, before.stat.version).create(child, token, { acl });
-    const options = { ...inner, [withoutCreationTime]: true };
-    const [, created] = await transaction.commit(options);
+    transaction.skipCreationTime?.();
+    const [, created] = await transaction.commit(inner);
     if (created?.op !== "create") throw new TypeError("operation 1 of the transaction must be a create");
     return created.stat.czxid;
   }

@@ -16,6 +16,7 @@ import type { Data } from "../../src/arguments/arguments.ts";
 import type { Client } from "../../src/client/client.ts";
 import { connect } from "../../src/client/connect.ts";
 import type { Capability } from "../../src/driver/capability.ts";
+import { type DataAdapter } from "../../src/recipe/keep-alive/data-adapter.ts";
 import type { KeepOptions } from "../../src/recipe/keep-alive/options.ts";
 import { EphemeralNode } from "../../src/recipe/keep-alive.ts";
 import { systemRandom } from "../../src/runtime/random.ts";
@@ -69,6 +70,8 @@ export async function start(...missing: Capability[]): Promise<KeeperProcess> {
   return process;
 }
 
+type AdaptedOptions = KeepOptions & { readonly adapter?: DataAdapter };
+
 /** A client that keeps `/n`, and the server's side of its connection. */
 export class KeeperProcess {
   readonly client: Client;
@@ -96,11 +99,15 @@ export class KeeperProcess {
   }
 
   /** Calls `keep()` without serving its requests. */
-  keeping(data: Data = "1", options: KeepOptions = {}, path = "/n"): ReturnType<typeof trackSettled<EphemeralNode>> {
-    return trackSettled(EphemeralNode.keep(this.client, path, data, options));
+  keeping(
+    data: Data = "1",
+    { adapter, ...options }: AdaptedOptions = {},
+    path = "/n",
+  ): ReturnType<typeof trackSettled<EphemeralNode>> {
+    return trackSettled(EphemeralNode.keepWith(this.client, path, data, options, { adapter }));
   }
 
-  keep(data?: Data, options?: KeepOptions, path?: string): Promise<EphemeralNode> {
+  keep(data?: Data, options?: AdaptedOptions, path?: string): Promise<EphemeralNode> {
     return served(this.keeping(data, options, path).promise);
   }
 

@@ -7,15 +7,6 @@ export interface SnapshotSettings {
   readonly snapshotAfterMs: number;
 }
 
-/** The key of an internal option of `services()`: the {@link SnapshotSettings} of the dispatcher's list of names. */
-export const namesSnapshot: unique symbol = Symbol.for("quorate.registry.names-snapshot");
-
-/**
- * The key of an internal option of `discover()`: create the snapshot file only when the service has an entry. Without
- * it, the dispatcher would leave a file for every requested name that does not exist.
- */
-export const skipEmptySnapshot: unique symbol = Symbol.for("quorate.registry.skip-empty-snapshot");
-
 const minIntervalMs = 1_000;
 /** A write encodes every znode. An interval that grows with their number bounds its share of the CPU time. */
 const intervalPerZnodeMs = 1;

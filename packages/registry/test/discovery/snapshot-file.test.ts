@@ -7,8 +7,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { testLogger } from "../../../../test/support/logger.ts";
 import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
-import { skipEmptySnapshot } from "../../src/discovery/view-snapshot.ts";
-import { ServiceRegistry } from "../../src/index.ts";
+import { ServiceRegistry, type ServiceSource } from "../../src/index.ts";
 
 async function setUp() {
   const directory = await mkdtemp(join(tmpdir(), "quorate-snapshot-"));
@@ -78,8 +77,8 @@ test("discover() waits for the server after snapshotAfterMs if there is no file"
 
 test("a dispatcher's view creates no file for an empty service, but empties an existing file", async () => {
   const { client, registry, options, add, save, saved } = await setUp();
-  const dispatcherOptions = { ...options, [skipEmptySnapshot]: true };
-  const discover = () => registry.discover("orders", dispatcherOptions);
+  const source: ServiceSource = registry;
+  const discover = () => source.discover("orders", options, { skipsEmptySnapshot: true });
   await (await discover()).close();
   expect(existsSync(options.snapshotFile)).toBe(false);
 

@@ -1,7 +1,7 @@
 import { type Client, QuorateError, ZnodeReplacedError } from "@quorate/core";
 import { throwNotApplied } from "@quorate/core/internal";
-import type { AtomicCounter } from "../atomic-counter.ts";
-import { type ChangeOptions, type CounterChange, raiseToInitial } from "../counter/change-batcher.ts";
+import type { AtomicCounter, BlockOptions } from "../atomic-counter.ts";
+import { type CounterChange } from "../counter/change-batcher.ts";
 import { CounterDataError, CounterDigitsError } from "../counter/number-layout.ts";
 
 /** The counter of an `IdGenerator` was deleted, restored or set back, so its ids may have been handed out before. */
@@ -36,10 +36,9 @@ export class BlockSource {
    *
    * @throws CounterResetError; the errors of `AtomicCounter.add()`
    */
-  async reserve(size: number, options: ChangeOptions): Promise<Block> {
-    const { signal } = options;
-    const adding: ChangeOptions = { ...options, [raiseToInitial]: this.#hasFloor && this.#previous === undefined };
-    const change = await this.#counter.add(size, adding).catch((error: unknown) => {
+  async reserve(size: number, { signal, isWanted }: Omit<BlockOptions, "raisesToInitial">): Promise<Block> {
+    const raisesToInitial = this.#hasFloor && this.#previous === undefined;
+    const change = await this.#counter.addBlock(size, { signal, isWanted, raisesToInitial }).catch((error: unknown) => {
       if (error instanceof CounterDigitsError) throw this.#holdsDigits();
       throw error instanceof ZnodeReplacedError ? this.#reset("was recreated", error) : error;
     });

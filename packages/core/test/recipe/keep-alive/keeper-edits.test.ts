@@ -1,7 +1,7 @@
 import { ErrorCode } from "@quorate/protocol";
 import { describe, expect, it } from "vitest";
 import { trackSettled } from "../../../../../test/support/fake/turns.ts";
-import { type DataAdapter, dataAdapter } from "../../../src/recipe/keep-alive/data-adapter.ts";
+import { type DataAdapter } from "../../../src/recipe/keep-alive/data-adapter.ts";
 import type { KeepOptions } from "../../../src/recipe/keep-alive/options.ts";
 import { type KeeperProcess, processesForEach, run, served, start, tree } from "../../support/keeper-processes.ts";
 
@@ -20,7 +20,7 @@ async function adapted(mode: KeepOptions["mode"] = "ephemeral") {
       edits.push(`${suffix} over ${written as string}`);
     },
   };
-  return { process: await start(), adapter, edits, options: { mode, [dataAdapter]: adapter } as KeepOptions };
+  return { process: await start(), adapter, edits, options: { mode, adapter } };
 }
 
 async function kept(mode?: KeepOptions["mode"]) {

@@ -4,7 +4,7 @@ import { describe, expect, it, vi } from "vitest";
 import { rejection, trackSettled } from "../../../../../test/support/fake/turns.ts";
 import type { Data } from "../../../src/arguments/arguments.ts";
 import type { SharedTrace } from "../../../src/diagnostics/callers.ts";
-import { type DataAdapter, dataAdapter } from "../../../src/recipe/keep-alive/data-adapter.ts";
+import { type DataAdapter } from "../../../src/recipe/keep-alive/data-adapter.ts";
 import type { KeepOptions } from "../../../src/recipe/keep-alive/options.ts";
 import {
   aclWithout,
@@ -371,7 +371,7 @@ describe("a node with a data adapter", () => {
     suffix = "a";
     prepared = Promise.resolve();
     onChange: (() => void) | undefined;
-    readonly options = { [dataAdapter]: this } as KeepOptions;
+    readonly options: { readonly adapter: DataAdapter } = { adapter: this };
 
     prepare(): Promise<void> {
       return this.prepared;

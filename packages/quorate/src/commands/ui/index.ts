@@ -39,17 +39,10 @@ export function ui(): Command {
   return setConnectedAction<[], Options>(command, async ({ out, client, signal }, _args, options) => {
     const { port, open, allowChanges, path } = options;
     const tls = await renewableTlsOf(options);
-    const { createInspector } = await import("@quorate/inspector");
-    const { commandOptions } = await import("@quorate/inspector/parts");
+    const { openInspector } = await import("@quorate/inspector");
     const { PrivateServer } = await import("./server.ts");
-    await using inspector = await createInspector(client, {
-      allowChanges,
-      path,
-      tls,
-      signal,
-      ...thresholdsIn(options),
-      ...{ [commandOptions]: givenConnectionOptions(command) },
-    });
+    const inspectorOptions = { allowChanges, path, tls, signal, ...thresholdsIn(options) };
+    await using inspector = await openInspector(client, inspectorOptions, givenConnectionOptions(command));
     await using page = await PrivateServer.serve(inspector.handle, port).catch((error: unknown) => {
       const text = codeOf(error) === "EADDRINUSE" ? "address already in use" : codeOf(error);
       throw new CommandError(`cannot listen on port ${port}: ${text}`, ExitStatus.failed, { cause: error });
