@@ -1,6 +1,6 @@
-import { allCapabilities } from "@quorate/core/driver";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
+import { allCapabilities } from "../../packages/core/src/driver/capabilities.ts";
 import { addressOf } from "../support/network/wire.ts";
 import { randomSteps } from "./suite/random-steps.ts";
 import { perform } from "./support/perform.ts";

@@ -1,7 +1,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { wireDriver } from "@quorate/core";
-import { allCapabilities } from "@quorate/core/driver";
 import { expect, test } from "vitest";
+import { allCapabilities } from "../../packages/core/src/driver/capabilities.ts";
 import { capabilities } from "../../packages/native/src/capabilities.ts";
 import { needs } from "../support/by-driver/needs.ts";
 

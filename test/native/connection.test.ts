@@ -1,7 +1,6 @@
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
-import { connect, type Transport } from "@quorate/core";
-import { netTransport } from "@quorate/core/driver";
+import { connect, netTransport, type Transport } from "@quorate/core";
 import { watchOnce } from "@quorate/core/internal";
 import { native } from "@quorate/native";
 import { ErrorCode, OpCode } from "@quorate/protocol";

@@ -1,4 +1,5 @@
-import { type DecodedSize, type DecodeResult, Format, isPromise, type MaybePromise } from "@quorate/core/internal";
+import { type DecodedSize, type DecodeResult, isPromise, type MaybePromise } from "@quorate/core/internal";
+import { Format } from "@quorate/core/recipe";
 import { recordOrigins } from "@quorate/document";
 import { type ConfigCodec } from "./codecs.ts";
 

@@ -1,6 +1,5 @@
 import { QuorateError, type QuorateErrorDetails } from "@quorate/core";
-import { type InvalidValueDetails } from "@quorate/core/internal";
-import { InvalidValueError } from "@quorate/core/recipe";
+import { type InvalidValueDetails, InvalidValueError } from "@quorate/core/recipe";
 
 /** The stored value is invalid, or a new value was rejected before it was sent. */
 export class ConfigInvalidError extends InvalidValueError {

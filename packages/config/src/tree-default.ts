@@ -1,4 +1,5 @@
-import { checkStoredForm, copyOf, type Format } from "@quorate/core/internal";
+import { checkStoredForm, copyOf } from "@quorate/core/internal";
+import { type Format } from "@quorate/core/recipe";
 import { ConfigInvalidError } from "./errors.ts";
 
 /**

@@ -1,11 +1,7 @@
 /** Internal: the building blocks that `@quorate/native` shares with the default driver. Any release may change them. */
 
-export { allCapabilities, neededCapabilities } from "./driver/capabilities.ts";
-export { errorFromServer } from "./errors/server-errors.ts";
 export { checkSupport } from "./errors/unsupported.ts";
 export { now } from "./time/clock.ts";
-export { timers } from "./time/timers.ts";
-export { netTransport } from "./transport/net-transport.ts";
 export {
   handshakeClosedError,
   isCredentialRejected,

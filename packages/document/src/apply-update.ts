@@ -1,6 +1,6 @@
 import type { Znode } from "@quorate/core";
-import { contentOf, describeType, Format, isReference, kindOf, type Parts, partsOf } from "@quorate/core/internal";
-import type { TypedValue } from "@quorate/core/recipe";
+import { contentOf, describeType, isReference, kindOf, type Parts, partsOf } from "@quorate/core/internal";
+import { Format, type TypedValue } from "@quorate/core/recipe";
 
 /**
  * Calls the callback of an `update()`, and returns the value to store: its result, or else the draft. An arrow

@@ -1,5 +1,6 @@
 import { LeaseLostError } from "@quorate/core";
-import { type NodeLease, onceAborted } from "@quorate/core/internal";
+import { onceAborted } from "@quorate/core/internal";
+import { type NodeLease } from "@quorate/core/recipe";
 import { beforeEach, describe, expect, it } from "vitest";
 import { flushMicrotasks, trackSettled } from "../../../test/support/fake/turns.ts";
 import { LatchTerm } from "../src/term.ts";

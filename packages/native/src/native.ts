@@ -1,6 +1,6 @@
 import { isMainThread } from "node:worker_threads";
-import { type Driver, UnsupportedError } from "@quorate/core";
-import { netTransport, sessionOpener } from "@quorate/core/driver";
+import { type Driver, netTransport, UnsupportedError } from "@quorate/core";
+import { sessionOpener } from "@quorate/core/driver";
 import { loadBinding } from "./binding/load-binding.ts";
 import { capabilities } from "./capabilities.ts";
 import { NativeConnection } from "./connection/native-connection.ts";

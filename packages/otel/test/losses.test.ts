@@ -1,6 +1,6 @@
 import { ConfigTree, ConfigWatcher } from "@quorate/config";
 import { type Client, connect } from "@quorate/core";
-import { NodeLease, type NodeLeaseOptions } from "@quorate/core/internal";
+import { NodeLease, type NodeLeaseOptions } from "@quorate/core/recipe";
 import { LeaderLatch } from "@quorate/leader";
 import { EphemeralNode } from "@quorate/liveness";
 import { MultiLock, Mutex, ReadWriteLock, Semaphore } from "@quorate/lock";

@@ -1,5 +1,5 @@
 import { hostname } from "node:os";
-import { type Client, InvalidArgumentError, type Session } from "@quorate/core";
+import { type Client, InvalidArgumentError, type Session, type SuspendedPolicy } from "@quorate/core";
 import {
   activateRun,
   checkClient,
@@ -9,7 +9,6 @@ import {
   drainOf,
   invalidArgument,
   resolveDrainTimeoutMs,
-  type SuspendedPolicy,
   signalOptionNames,
   stoppable,
   suspendedPolicy,

@@ -1,5 +1,5 @@
 import type { Capability } from "@quorate/core";
-import { neededCapabilities } from "@quorate/core/driver";
+import { neededCapabilities } from "../../../packages/core/src/driver/capabilities.ts";
 import type { Script, Step } from "./steps.ts";
 
 /** The driver capabilities that the script requires. */

@@ -1,5 +1,6 @@
 import { type Client, connect } from "@quorate/core";
-import { beforeClose, NodeLease, type NodeLeaseOptions } from "@quorate/core/internal";
+import { beforeClose } from "@quorate/core/internal";
+import { NodeLease, type NodeLeaseOptions } from "@quorate/core/recipe";
 import { native } from "@quorate/native";
 import { EmbeddedServer } from "@quorate/testing";
 import { expect, test } from "vitest";

@@ -1,5 +1,5 @@
 import { type Client, connect, digestAcl, type Lease, LeaseLostError, Permission } from "@quorate/core";
-import type { NodeLease } from "@quorate/core/internal";
+import { type NodeLease } from "@quorate/core/recipe";
 import { Mutex } from "@quorate/lock";
 import { beforeEach, describe, expect, inject, test } from "vitest";
 import { text } from "../../support/bytes.ts";

@@ -1,5 +1,5 @@
-import type { Driver, Transport } from "@quorate/core";
-import { netTransport, sessionOpener } from "@quorate/core/driver";
+import { type Driver, netTransport, type Transport } from "@quorate/core";
+import { sessionOpener } from "@quorate/core/driver";
 import { native } from "@quorate/native";
 import type { Binding, Handle } from "../../../packages/native/src/binding/binding.ts";
 import { loadBinding } from "../../../packages/native/src/binding/load-binding.ts";

@@ -1,6 +1,8 @@
 import { type Schema } from "@quorate/core/internal";
 import { TypedValue } from "@quorate/core/recipe";
-import { type Plan, planEdit, planUpdate } from "@quorate/document";
+import { type Plan } from "@quorate/document";
+import { planEdit } from "../../../document/src/plan-edit.ts";
+import { planUpdate } from "../../../document/src/plan-update.ts";
 import type { CodecName } from "../../src/codecs.ts";
 import { loadCodec } from "../../src/codecs.ts";
 import { ConfigFormat } from "../../src/config-format.ts";

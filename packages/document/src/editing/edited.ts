@@ -1,11 +1,5 @@
-import {
-  type DecodeResult,
-  decompress,
-  type Format,
-  nextImmediate,
-  utf8,
-  withShortIntegers,
-} from "@quorate/core/internal";
+import { type DecodeResult, decompress, nextImmediate, utf8, withShortIntegers } from "@quorate/core/internal";
+import { type Format } from "@quorate/core/recipe";
 import { edit, type Path, type Strategy } from "./editor.ts";
 import { EditError } from "./errors.ts";
 import { inexactNumbers } from "./exact-numbers.ts";

@@ -1,4 +1,4 @@
-import { timers } from "@quorate/core/driver";
+import { timers } from "@quorate/core/internal";
 import type { Operation } from "@quorate/protocol";
 import type { Binding, Handle } from "../binding/binding.ts";
 import type { LoopbackEndpoint } from "../relay/loopback.ts";

@@ -1,7 +1,7 @@
 import { types } from "node:util";
 import { UnsupportedError } from "@quorate/core";
-import { errorFromServer, requestTooLargeError } from "@quorate/core/driver";
-import { describeValue } from "@quorate/core/internal";
+import { requestTooLargeError } from "@quorate/core/driver";
+import { describeValue, errorFromServer } from "@quorate/core/internal";
 import { EncodingError, ErrorCode, type Operation, operations, Writer } from "@quorate/protocol";
 
 /** A request is small apart from its data and paths. */

@@ -7,18 +7,16 @@ import {
   cleanupTimeoutMs,
   defaultContenderId,
   defineOptions,
-  deleteOwnNode,
   invalidArgument,
   joinPath,
   logFailedCleanup,
-  NodeLease,
   type OptionNames,
   pause,
   requireCapability,
   settledSignal,
   validatePath,
 } from "@quorate/core/internal";
-import { type CallOptions, type ErrorContext, withDeadline } from "@quorate/core/recipe";
+import { type CallOptions, deleteOwnNode, type ErrorContext, NodeLease, withDeadline } from "@quorate/core/recipe";
 import { type Entered, enter } from "./enter.ts";
 import { leave } from "./leave.ts";
 import { type BarrierContext, type RoundEnding, readyName } from "./state.ts";

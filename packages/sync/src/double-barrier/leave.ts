@@ -1,6 +1,6 @@
 import { LeaseLostError, ServerError, type Session } from "@quorate/core";
-import { backoffMs, DeletionWatch, deleteOwnNode, pause, waitForDeletion } from "@quorate/core/internal";
-import { retryAcrossSessions, retryInSession } from "@quorate/core/recipe";
+import { backoffMs, DeletionWatch, pause, waitForDeletion } from "@quorate/core/internal";
+import { deleteOwnNode, retryAcrossSessions, retryInSession } from "@quorate/core/recipe";
 import type { Entered } from "./enter.ts";
 import { RoundUnknownError } from "./round-unknown.ts";
 import {

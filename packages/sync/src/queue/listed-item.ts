@@ -1,6 +1,6 @@
 import { type Client, TooLargeError } from "@quorate/core";
-import { DecodedSize, type Format, joinPath, wallClockMs, withJson } from "@quorate/core/internal";
-import { type CallOptions, ignoreNoNode } from "@quorate/core/recipe";
+import { DecodedSize, joinPath, wallClockMs, withJson } from "@quorate/core/internal";
+import { type CallOptions, type Format, ignoreNoNode } from "@quorate/core/recipe";
 import { claimPath } from "./claim.ts";
 import type { QueueClock } from "./clock.ts";
 import { readDetails } from "./details.ts";

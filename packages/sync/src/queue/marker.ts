@@ -11,7 +11,6 @@ import {
   type TransactionResult,
 } from "@quorate/core";
 import {
-  deleteOwnNode,
   elapsedSince,
   inBackground,
   isStoredIn,
@@ -23,7 +22,7 @@ import {
   timers,
   unlessAbandoned,
 } from "@quorate/core/internal";
-import { isConflict } from "@quorate/core/recipe";
+import { deleteOwnNode, isConflict } from "@quorate/core/recipe";
 import { determineOutcome } from "./errors.ts";
 import type { Layout } from "./layout.ts";
 
