@@ -18,7 +18,7 @@ import { admit, type Candidate } from "./admission.ts";
 import { type Holder, readHolders } from "./holders.ts";
 import { countOf, decodeMember, decodePlan, encodePlan, type Plan, type Reservation } from "./plan.ts";
 import { needsTime, planWithReservations } from "./reservations.ts";
-import type { Job } from "./shard.ts";
+import type { ShardJob } from "./shard.ts";
 
 /** The wait queue of the members. The first member is the planner, and the plan is stored as the directory's data. */
 export function memberQueue(path: string): WaitQueue {
@@ -41,7 +41,7 @@ const debounceMsPerMember = 2;
  * @throws the session's error, the signal's reason, or a permanent error
  */
 export async function runPlanner(
-  { client, path }: Pick<Job, "client" | "path">,
+  { client, path }: Pick<ShardJob, "client" | "path">,
   own: ContenderNode,
   writeOwn: () => Promise<Stat>,
   replan: Notifier,

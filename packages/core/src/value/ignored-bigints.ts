@@ -1,4 +1,4 @@
-import { type Attempt, differences, fieldsOf, nearest, type Probes } from "./integer-probes.ts";
+import { differences, fieldsOf, nearest, type ProbeResult, type Probes } from "./integer-probes.ts";
 import { type Leaf, leavesOf, replaced, valueAt } from "./leaves.ts";
 
 type Field = readonly Leaf<bigint>[];
@@ -9,16 +9,16 @@ type Field = readonly Leaf<bigint>[];
  *
  * @param valid the schema's result for `input`
  */
-export function* replaceIgnoredBigints<Value>(input: unknown, valid: Attempt<Value>): Probes<Value> {
+export function* replaceIgnoredBigints<Value>(input: unknown, valid: ProbeResult<Value>): Probes<Value> {
   const suspects = leavesOf(input, (item) => typeof item === "bigint").filter(
     ({ path, value }) => ![value, String(value), Number(value)].includes(valueAt(outputOf(valid), path) as never),
   );
   if (suspects.length === 0) return valid;
   // A default such as a random id differs in every run.
   const unstable = new Set(differences(outputOf(valid), outputOf(yield input)));
-  const isSame = (one: Attempt<Value>, other: Attempt<Value>): boolean =>
+  const isSame = (one: ProbeResult<Value>, other: ProbeResult<Value>): boolean =>
     other.issues === undefined && differences(outputOf(one), other.value).every((path) => unstable.has(path));
-  function* ignores(value: unknown, result: Attempt<Value>, field: Field): Probes<Value, boolean> {
+  function* ignores(value: unknown, result: ProbeResult<Value>, field: Field): Probes<Value, boolean> {
     // The nearest bigint shows whether the rounding alone would change the output.
     for (const probe of [distant, nearest]) if (!isSame(result, yield replaced(value, field, probe))) return false;
     return true;
@@ -43,5 +43,5 @@ export function* replaceIgnoredBigints<Value>(input: unknown, valid: Attempt<Val
   return best.issues === undefined ? best : valid;
 }
 
-const outputOf = (result: Attempt<unknown>): unknown => (result.issues === undefined ? result.value : undefined);
+const outputOf = (result: ProbeResult<unknown>): unknown => (result.issues === undefined ? result.value : undefined);
 const distant = ({ value }: Leaf<bigint>): bigint => ~value;

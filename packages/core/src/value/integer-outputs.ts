@@ -1,10 +1,10 @@
 /** Corrects a schema's valid result, so that an integer beyond 2^53 arrives as it was stored. */
 import {
-  type Attempt,
   boxed,
   differences,
   fieldsOf,
   nearest,
+  type ProbeResult,
   type Probes,
   scalarsIn,
   withNumbers,
@@ -21,7 +21,7 @@ const roundedIssue =
  *
  * @param integers the stored integers
  */
-export function* keepDigits<Value>(integers: readonly Leaf<bigint>[], result: Attempt<Value>): Probes<Value> {
+export function* keepDigits<Value>(integers: readonly Leaf<bigint>[], result: ProbeResult<Value>): Probes<Value> {
   if (result.issues !== undefined) return result;
   const { input } = result;
   const rounded = integers.filter(({ path, value }) => typeof valueAt(input, path) === "number" && isRounded(value));
@@ -60,7 +60,7 @@ const maxProbes = 32;
  *
  * @param numbers the stored numbers that the schema has received as bigints
  */
-export function* restoreNumbers<Value>(numbers: readonly Leaf<number>[], result: Attempt<Value>): Probes<Value> {
+export function* restoreNumbers<Value>(numbers: readonly Leaf<number>[], result: ProbeResult<Value>): Probes<Value> {
   if (result.issues !== undefined || numbers.length === 0) return result;
   const delivered = scalarsIn(result.value);
   const suspects = numbers.filter(({ path }) => {
@@ -71,15 +71,15 @@ export function* restoreNumbers<Value>(numbers: readonly Leaf<number>[], result:
   // A default such as a random id differs in every run.
   const again = yield result.input;
   const unstable = new Set(again.issues === undefined ? differences(result.value, again.value) : []);
-  const isUnchanged = (next: Attempt<Value>): boolean =>
+  const isUnchanged = (next: ProbeResult<Value>): boolean =>
     next.issues === undefined && differences(result.value, next.value).every((path) => unstable.has(path));
-  let best: Attempt<Value> = result;
+  let best: ProbeResult<Value> = result;
   let { input } = result;
   const groups = [fieldsOf(suspects, Infinity)];
   for (const [index, fields] of groups.entries()) {
     if (index === maxProbes) break;
     const restored = withNumbers(input, fields.flat());
-    const next: Attempt<Value> = yield restored;
+    const next: ProbeResult<Value> = yield restored;
     const half = fields.length >> 1;
     if (isUnchanged(next) && isUnchanged(yield replaced(input, fields.flat(), boxed))) [best, input] = [next, restored];
     else if (half > 0) groups.push(fields.slice(0, half), fields.slice(half));

@@ -6,12 +6,12 @@ import { type Leaf, replaced, valueAt } from "./leaves.ts";
 import { groupBy, isReference } from "./values.ts";
 
 /** A schema's result. A valid one includes the input that produced it. */
-export type Attempt<Value> =
+export type ProbeResult<Value> =
   | { readonly value: Value; readonly input: unknown; readonly issues?: undefined }
   | { readonly issues: readonly SchemaIssue[] };
 
 /** Yields each input to validate, and returns its conclusion. So one step serves both kinds of schema, sync and async. */
-export type Probes<Value, Conclusion = Attempt<Value>> = Generator<unknown, Conclusion, Attempt<Value>>;
+export type Probes<Value, Conclusion = ProbeResult<Value>> = Generator<unknown, Conclusion, ProbeResult<Value>>;
 
 /** Further fields are tried together, which bounds the number of validations. */
 const maxFields = 16;

@@ -2,7 +2,7 @@ import { chain, isPromise, type MaybePromise } from "../async/promises.ts";
 import { isLongNumber } from "./decoded-size.ts";
 import { replaceIgnoredBigints } from "./ignored-bigints.ts";
 import { keepDigits, restoreNumbers } from "./integer-outputs.ts";
-import { type Attempt, type Probes, withNumbers } from "./integer-probes.ts";
+import { type ProbeResult, type Probes, withNumbers } from "./integer-probes.ts";
 import type { SchemaIssue } from "./issues.ts";
 import { type Leaf, leavesOf, replaced, valueAt } from "./leaves.ts";
 import { isBigint } from "./long-integers.ts";
@@ -16,7 +16,7 @@ const maxRounds = 16;
  * ignores that. The result never has other digits than the stored ones, except in a number.
  */
 export function withNumberFallback<Value>(schema: Schema<Value>): Schema<Value> {
-  const validate = (stored: unknown): MaybePromise<Attempt<Value>> => {
+  const validate = (stored: unknown): MaybePromise<ProbeResult<Value>> => {
     // From 1e21, a number prints an exponent.
     const numbers = leavesOf(stored, isLongNumber).filter(({ value }) => Math.abs(value) < 1e21);
     const input = replaced(stored, numbers, ({ value }) => BigInt(String(value)));
@@ -31,13 +31,13 @@ export function withNumberFallback<Value>(schema: Schema<Value>): Schema<Value> 
   return { "~standard": { validate } };
 }
 
-function attempt<Value>(schema: Schema<Value>, input: unknown): MaybePromise<Attempt<Value>> {
+function attempt<Value>(schema: Schema<Value>, input: unknown): MaybePromise<ProbeResult<Value>> {
   // Arithmetic that mixes a bigint with a number throws.
-  const threw = (): Attempt<Value> => ({ issues: [{ message: "the schema threw an error" }] });
+  const threw = (): ProbeResult<Value> => ({ issues: [{ message: "the schema threw an error" }] });
   try {
     const result = chain(
       schema["~standard"].validate(input),
-      (outcome): Attempt<Value> => (outcome.issues === undefined ? { value: outcome.value, input } : outcome),
+      (outcome): ProbeResult<Value> => (outcome.issues === undefined ? { value: outcome.value, input } : outcome),
     );
     return isPromise(result) ? result.then(undefined, threw) : result;
   } catch {
@@ -45,14 +45,18 @@ function attempt<Value>(schema: Schema<Value>, input: unknown): MaybePromise<Att
   }
 }
 
-function run<Value>(schema: Schema<Value>, probes: Probes<Value>): MaybePromise<Attempt<Value>> {
-  const resume = (step: IteratorResult<unknown, Attempt<Value>>): MaybePromise<Attempt<Value>> =>
+function run<Value>(schema: Schema<Value>, probes: Probes<Value>): MaybePromise<ProbeResult<Value>> {
+  const resume = (step: IteratorResult<unknown, ProbeResult<Value>>): MaybePromise<ProbeResult<Value>> =>
     step.done === true ? step.value : chain(attempt(schema, step.value), (result) => resume(probes.next(result)));
   return resume(probes.next());
 }
 
 /** A valid result may still come from a fallback that has replaced a bigint. */
-function accept<Value>(schema: Schema<Value>, value: unknown, valid: Attempt<Value>): MaybePromise<Attempt<Value>> {
+function accept<Value>(
+  schema: Schema<Value>,
+  value: unknown,
+  valid: ProbeResult<Value>,
+): MaybePromise<ProbeResult<Value>> {
   return run(schema, replaceIgnoredBigints(value, valid));
 }
 
@@ -61,7 +65,7 @@ function retry<Value>(
   value: unknown,
   failed: { readonly issues: readonly SchemaIssue[] },
   rounds: number,
-): MaybePromise<Attempt<Value>> {
+): MaybePromise<ProbeResult<Value>> {
   const integers = leavesOf(value, isBigint);
   if (integers.length === 0) return failed;
   const places = new Set(failed.issues.map((issue) => keyOf(placeOf(value, issue))));
@@ -86,10 +90,13 @@ function withFewestNumbers<Value>(
   schema: Schema<Value>,
   value: unknown,
   suspects: readonly Leaf[],
-  valid: Attempt<Value>,
-): MaybePromise<Attempt<Value>> {
+  valid: ProbeResult<Value>,
+): MaybePromise<ProbeResult<Value>> {
   const fieldOf = ({ path }: Leaf): string => keyOf(path.filter((key) => typeof key !== "number"));
-  let best: MaybePromise<{ numbers: readonly Leaf[]; result: Attempt<Value> }> = { numbers: suspects, result: valid };
+  let best: MaybePromise<{ numbers: readonly Leaf[]; result: ProbeResult<Value> }> = {
+    numbers: suspects,
+    result: valid,
+  };
   for (const field of [...new Set(suspects.map(fieldOf))].slice(0, maxRounds)) {
     best = chain(best, (known) => {
       const numbers = known.numbers.filter((leaf) => fieldOf(leaf) !== field);

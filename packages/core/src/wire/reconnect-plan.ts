@@ -1,6 +1,6 @@
 import { backoffMs } from "../retry/backoff.ts";
 import type { RandomSource } from "../runtime/random.ts";
-import type { Attempt } from "./attempt.ts";
+import type { DialAttempt } from "./attempt.ts";
 import { failoverMs } from "./heartbeat.ts";
 import type { Candidate, ServerList } from "./server-list.ts";
 
@@ -63,7 +63,7 @@ function burstEnds(now: number, remainingMs: number, bestLatencyMs: number): num
 }
 
 /** The facts about an attempt that the plan reads. */
-export type AttemptStatus = Pick<Attempt, "stage" | "startedAt" | "since" | "latencyMs" | "isAt">;
+export type AttemptStatus = Pick<DialAttempt, "stage" | "startedAt" | "since" | "latencyMs" | "isAt">;
 
 export type Step =
   | { readonly name: "request" }

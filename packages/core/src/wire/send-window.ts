@@ -8,7 +8,7 @@ const maxRequests = 1000;
 const minBytes = 1024 * 1024;
 
 /** One write whose last response has not arrived. */
-interface Write {
+interface SocketWrite {
   unanswered: number;
   readonly bytes: number;
   /** The bytes in flight just after this write. The server has processed them all when it responds to the write. */
@@ -23,7 +23,7 @@ interface Write {
  */
 export class SendWindow {
   readonly #session: Pick<SessionState, "safeTimeoutMs">;
-  readonly #writes: Write[] = [];
+  readonly #writes: SocketWrite[] = [];
   #requests = 0;
   #bytes = 0;
   #maxBytes = minBytes;
@@ -54,7 +54,7 @@ export class SendWindow {
     this.#maxBytes = this.#measure(write);
   }
 
-  #measure({ backlogBytes, sentAt }: Write): number {
+  #measure({ backlogBytes, sentAt }: SocketWrite): number {
     // The response time of a small backlog says nothing about the bandwidth.
     if (backlogBytes < minBytes / 2) return minBytes;
     const bytesPerMs = backlogBytes / Math.max(1, timers.performance.now() - sentAt);

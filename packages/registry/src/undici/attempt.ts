@@ -43,7 +43,7 @@ export function startAttempt(routed: RoutedRequest): boolean {
     rejectRequest(routed, error as Error);
     return false;
   }
-  if (instance !== undefined) return new Attempt(routed, instance).send();
+  if (instance !== undefined) return new RequestAttempt(routed, instance).send();
   rejectRequest(routed, routed.failover.error ?? explainNoInstance(routed));
   return false;
 }
@@ -62,7 +62,7 @@ export function rejectRequest(routed: Pick<RoutedRequest, "hold" | "handler">, e
 }
 
 /** One attempt to send a request to one instance. It owns the pick and the use of a pool, and `#end()` releases both. */
-class Attempt implements Observer {
+class RequestAttempt implements Observer {
   readonly #routed: RoutedRequest;
   readonly #instance: ServiceInstance;
   #pool: PoolUse | undefined;

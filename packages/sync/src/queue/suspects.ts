@@ -12,7 +12,7 @@ import type { QueueItem } from "./queue-item.ts";
 type Kind = "shared" | "single" | "last";
 
 /** A delivery, from before its claim until both the claim and the callback have ended. */
-interface Job {
+interface QueueJob {
   readonly kind: Kind | undefined;
   readonly client: Client;
   readonly startedAt: number;
@@ -32,9 +32,9 @@ const pollMs = 1_000;
 const maxRemembered = 20_000;
 
 /** A crash ends all loops of a process, so they share one set. */
-const jobsOfProcess = new Set<Job>();
+const jobsOfProcess = new Set<QueueJob>();
 /** In a simulation, each client counts as a process. */
-const simulatedJobsOf = clientLocal("simulated-queue-jobs", () => new Set<Job>());
+const simulatedJobsOf = clientLocal("simulated-queue-jobs", () => new Set<QueueJob>());
 
 /**
  * Keeps suspects apart, and lets a last attempt count only while it is the only job. Other items are not postponed.
@@ -49,7 +49,7 @@ const simulatedJobsOf = clientLocal("simulated-queue-jobs", () => new Set<Job>()
  */
 export class SuspectGate {
   readonly #parts: ConsumerParts<unknown>;
-  readonly #jobs: Set<Job>;
+  readonly #jobs: Set<QueueJob>;
   /** Reserved in the view, but not claimed: they take no slot, and other processes may take them. */
   readonly #postponed = new Map<ItemName, Kind>();
   /** The attempt of each delivery in this loop that may leave its item in place, by item id, the oldest first. */
@@ -75,7 +75,7 @@ export class SuspectGate {
     }
     const hasRefunds = read.znode.stat.cversion / 2 < settings.maxAttempts + spareRefunds;
     const isRefundable = remaining <= 0 && attempts > read.item.attempts && hasRefunds;
-    const job: Job = { kind, client, startedAt: timers.performance.now(), endedAt: Number.POSITIVE_INFINITY };
+    const job: QueueJob = { kind, client, startedAt: timers.performance.now(), endedAt: Number.POSITIVE_INFINITY };
     if (isRefundable) for (const other of this.#jobs) if (isClosed(other.client)) this.#jobs.delete(other);
     const [first] = this.#jobs;
     // A job may kill the process in its first tick, so it waits until the last attempt beside it no longer counts.
@@ -151,7 +151,7 @@ export class SuspectGate {
 }
 
 /** Sets `job.refund`, which waits only briefly. Call the returned function once the item is claimed. */
-function refundOnDemand(job: Job): (claim: Claim) => void {
+function refundOnDemand(job: QueueJob): (claim: Claim) => void {
   let onClaimed: ((claim: Claim) => void) | undefined;
   let refunded: Promise<void> | undefined;
   const claimed = new Promise<Claim>((resolve) => (onClaimed = resolve));

@@ -9,7 +9,7 @@ export interface TimeRange {
   readonly latestMs: number;
 }
 
-interface Write {
+interface DatedWrite {
   readonly zxid: bigint;
   readonly ms: number;
 }
@@ -25,13 +25,13 @@ export function deletionsIn({ path, stat }: CachedNode): number {
  */
 export class Timeline {
   /** The first and the last write of each interval, in zxid order. */
-  readonly #writes: readonly Write[];
+  readonly #writes: readonly DatedWrite[];
   /** The zxid of the last change to the children of each directory that has lost one. */
   readonly #directories = new Map<string, bigint>();
   readonly #creations = new Set<bigint>();
 
   constructor(znodes: Iterable<CachedNode>) {
-    const [first, last] = [new Map<number, Write>(), new Map<number, Write>()];
+    const [first, last] = [new Map<number, DatedWrite>(), new Map<number, DatedWrite>()];
     const add = (zxid: bigint, ms: number): void => {
       const interval = Math.floor(ms / resolutionMs);
       if (zxid <= (first.get(interval)?.zxid ?? zxid)) first.set(interval, { zxid, ms });
