@@ -23,6 +23,13 @@ processesForEach();
 
 const unproven = "warn: left /n in place: there is no proof that this call created it";
 
+/** Checks that `/n` is a new znode of this process, and that the node reports it. */
+function expectOwnZnode({ client }: KeeperProcess, node: EphemeralNode, mode = "ephemeral"): void {
+  const { czxid, ephemeralOwner } = statOf();
+  expect([tree.data("/n"), ephemeralOwner]).toEqual(["1", mode === "ephemeral" ? client.session.id : 0n]);
+  expect(node.state).toEqual({ kind: "present", path: "/n", czxid });
+}
+
 describe("after a lost response", () => {
   it.each(["ephemeral", "persistent"] as const)("keep() adopts its %s znode without a warning", async (mode) => {
     const process = await start();
@@ -606,16 +613,17 @@ describe("without read permission", () => {
     const keeping = process.keeping();
     await process.serveUntil("getEphemerals");
     tree.delete("/n");
-    await served(keeping.promise);
+    expectOwnZnode(process, await served(keeping.promise));
   });
 
   it("keep() detects a deletion that the server does not report although exists succeeds", async () => {
     useServerVersion("3.8.0+CVE-2024-23944");
     createUnreadable();
-    const keeping = (await start()).keeping("1", { mode: "persistent" });
+    const process = await start();
+    const keeping = process.keeping("1", { mode: "persistent" });
     await run();
     tree.delete("/n");
-    await served(keeping.promise);
+    expectOwnZnode(process, await served(keeping.promise), "persistent");
   });
 
   it("for the parent, keep() waits for another znode with a watch on that znode alone", async () => {
