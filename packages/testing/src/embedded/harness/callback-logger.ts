@@ -28,9 +28,9 @@ function print(message: string, error: Error | undefined): void {
 /** Tests cause faults on purpose, but a callback's own error is usually a bug or a failed assertion. */
 export function callbackLogger(onFailedAssertion: (error: Error) => void): Logger {
   const log = (message: string, { error }: { readonly error?: Error } = {}): void => {
-    // Discovery reports a filter's error as the cause of an invalid entry.
-    const isOfFilter = error instanceof QuorateError && error.message.endsWith("the filter threw an error");
-    const thrown = isOfFilter ? error.cause : error;
+    // An invalid entry has a cause only if the filter of a discovery has thrown.
+    const isInvalidEntry = error instanceof QuorateError && error.code === "INVALID_ENTRY";
+    const thrown = isInvalidEntry ? error.cause : error;
     if (isAssertionError(thrown)) onFailedAssertion(thrown);
     print(message, error);
   };
