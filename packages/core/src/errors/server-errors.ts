@@ -20,12 +20,9 @@ export class ServerError extends QuorateError {
   constructor(serverCode: number, details: ServerErrorDetails = {}) {
     const name = errorName(serverCode);
     const code = name ?? "UNKNOWN_SERVER_ERROR";
-    const { description, kind } = name === undefined ? unknownError : serverErrors[name];
+    const { kind } = name === undefined ? unknownError : serverErrors[name];
     const call = [details.op, details.path].filter((part) => part !== undefined).join(" ");
-    const position = details.index === undefined ? "" : `, operation ${details.index} of the transaction`;
-    const implied = name === "NO_NODE" && details.op === "create" ? ": its parent does not exist" : "";
-    const reason = details.reason === undefined ? implied : `: ${details.reason}`;
-    super(`${call || "request"}: ${description}${reason} (${serverCode}${position})`, {
+    super(`${call || "request"}: ${describeServerCode(serverCode, details)}`, {
       ...details,
       retryable: kind === "transient",
     });
@@ -33,6 +30,16 @@ export class ServerError extends QuorateError {
     this.serverCode = serverCode;
     this.index = details.index;
   }
+}
+
+/** The part of a ServerError's message that follows the name of the call. */
+export function describeServerCode(serverCode: number, details: ServerErrorDetails = {}): string {
+  const name = errorName(serverCode);
+  const { description } = name === undefined ? unknownError : serverErrors[name];
+  const position = details.index === undefined ? "" : `, operation ${details.index} of the transaction`;
+  const implied = name === "NO_NODE" && details.op === "create" ? ": its parent does not exist" : "";
+  const reason = details.reason === undefined ? implied : `: ${details.reason}`;
+  return `${description}${reason} (${serverCode}${position})`;
 }
 
 /** The znode, or the parent of a new znode, does not exist. */

@@ -114,6 +114,20 @@ describe("connect()", () => {
     expect(driver.sessions).toHaveLength(1);
   });
 
+  it.each([
+    [
+      new AuthFailedError(-124, { op: "connect" }),
+      "the servers require authentication, by SASL or another configured scheme (sessionRequireClientSASLAuth, enforce.auth.schemes) (-124)",
+    ],
+    [new AuthFailedError(-115, { op: "sasl", reason: "no ticket" }), "sasl: authentication failed: no ticket (-115)"],
+  ])("names the failed step in its message, unless that is the call itself: %s", async (rejected, reason) => {
+    const driver = new FakeDriver();
+    const connecting = rejection(connect("zk1", { driver }));
+    await flushMicrotasks();
+    await driver.session.failAuth(rejected);
+    expect((await connecting).message).toBe(`failed to connect: ${reason}`);
+  });
+
   it("opens another session if the first one expires while connecting", async () => {
     const driver = new FakeDriver();
     const connecting = connect("zk1", { driver });
