@@ -31,6 +31,32 @@ interface Rival {
   readonly znode: string;
 }
 
+/** A recipe of the kind `own` has found a rival at its path. */
+interface Conflict {
+  readonly path: string;
+  readonly own: string;
+  readonly rival: Rival;
+}
+
+/** Applications and their loggers see a plain InvalidArgumentError: the name is the same, and the field is private. */
+class PathInUseError extends InvalidArgumentError {
+  static override readonly name: string = InvalidArgumentError.name;
+  readonly #conflict: Conflict;
+
+  constructor(conflict: Conflict) {
+    const { path, own, rival } = conflict;
+    const sharing =
+      rival.kind === "kazoo lock" && own === "mutex" ? ", or share the lock through extraLockPatterns" : "";
+    super(`${path} is in use as a ${rival.kind}; use another path for this ${own}${sharing}`, { path });
+    this.#conflict = conflict;
+  }
+
+  /** Undefined for any other error. */
+  static conflictOf(error: unknown): Conflict | undefined {
+    return error instanceof InvalidArgumentError && #conflict in error ? error.#conflict : undefined;
+  }
+}
+
 /** How many checked paths a session remembers. A program can use a path for each key. */
 export const maxRememberedPaths = 10_000;
 
@@ -38,7 +64,6 @@ export const maxRememberedPaths = 10_000;
 const unrelatedOf = sessionLocal(() => new Set<string>());
 /** Contenders that share a listing also share the search of its subdirectories. */
 const searches = new WeakMap<Listing, Promise<Rival | undefined> | undefined>();
-const rivalsByError = new WeakMap<object, Rival & { readonly own: string; readonly path: string }>();
 
 /**
  * Warns if a contender waits for another kind of lock.
@@ -51,7 +76,7 @@ export function checkBlockerKind(session: Session, queue: WaitQueue, position: P
   const own = kindsByMarker.get(queue.marker) as string;
   const kind = kindsByMarker.get(position.otherMarker) as string;
   if (isIncompatible(position.otherMarker))
-    throw pathInUse(path, own, { kind, znode: joinPath(path, position.blocker) });
+    throw new PathInUseError({ path, own, rival: { kind, znode: joinPath(path, position.blocker) } });
   warnOfWait(session, path, own, kind);
 }
 
@@ -66,7 +91,7 @@ export function checkSubdirectories(session: Session, queue: WaitQueue, listing:
   if (own === undefined || listing.names.length === 1) return undefined;
   if (!searches.has(listing)) searches.set(listing, searchSubdirectories(session, queue.directory, own, listing.names));
   return searches.get(listing)?.then((rival) => {
-    if (rival !== undefined) throw pathInUse(queue.directory, own, rival);
+    if (rival !== undefined) throw new PathInUseError({ path: queue.directory, own, rival });
   });
 }
 
@@ -88,7 +113,7 @@ export async function checkPathKind(
     first === undefined
       ? await searchSubdirectories(session, path, own, names)
       : { kind: kindsByMarker.get(first.marker) as string, znode: joinPath(path, first.name) };
-  if (rival !== undefined) throw pathInUse(path, own, rival);
+  if (rival !== undefined) throw new PathInUseError({ path, own, rival });
 }
 
 /**
@@ -106,9 +131,10 @@ export async function waitIfPathInUse<T>(
   try {
     return await attempt;
   } catch (error) {
-    const rival = error instanceof InvalidArgumentError ? rivalsByError.get(error) : undefined;
-    if (rival === undefined) throw error;
-    warnOfWait(session, rival.path, rival.own, rival.kind);
+    const conflict = PathInUseError.conflictOf(error);
+    if (conflict === undefined) throw error;
+    const { path, own, rival } = conflict;
+    warnOfWait(session, path, own, rival.kind);
     await waitForDeletion(session, rival.znode, signal).done;
     return undefined;
   }
@@ -158,19 +184,11 @@ async function listIfReadable(
   }
 }
 
-function pathInUse(path: string, own: string, rival: Rival): InvalidArgumentError {
-  const sharing = rival.kind === "kazoo lock" && own === "mutex" ? ", or share the lock through extraLockPatterns" : "";
-  const message = `${path} is in use as a ${rival.kind}; use another path for this ${own}${sharing}`;
-  const error = new InvalidArgumentError(message, { path });
-  rivalsByError.set(error, { ...rival, own, path });
-  return error;
-}
-
 /** Warns once for each pair of kinds, not for each key. */
 function warnOfWait(session: Session, path: string, own: string, kind: string): void {
   const conflict = `is also in use as a ${kind}, which blocks this ${own}`;
   warnOnce(coreOf(session).logger, `${path} ${conflict}; use one kind on a path`, {
     topic: conflict,
-    kind: "other-recipe",
+    kind: [own, kind].includes("read-write lock") ? "read-write-conflict" : "other-recipe",
   });
 }
