@@ -1,3 +1,4 @@
+import { type QuorateErrorDetails, redactUrls } from "@quorate/protocol";
 import { describeValue } from "../arguments/describe-value.ts";
 import { invalidArgument } from "../arguments/ranges.ts";
 import { type CallTarget, InvalidArgumentError } from "../errors/client-errors.ts";
@@ -47,8 +48,24 @@ export function validatePath(path: string, op?: string): void {
   if (typeof path !== "string") throw new InvalidArgumentError(`path must be a string, got ${typeof path}`, { op });
   const rule = violatedPathRule(path);
   if (rule === undefined) return;
-  const hint = "encode keys with the znodePath tag";
-  throw new InvalidArgumentError(`path ${rule}, got ${describeValue(path)}; ${hint}`, { op, path });
+  throw new InvalidPathError(`path ${rule}, got ${describeValue(path)}`, { op, path });
+}
+
+/** Applications and their loggers see a plain InvalidArgumentError: the name is the same, and the field is private. */
+export class InvalidPathError extends InvalidArgumentError {
+  static override readonly name: string = InvalidArgumentError.name;
+  readonly #problem: string;
+
+  constructor(problem: string, details: QuorateErrorDetails) {
+    super(`${problem}; encode keys with the znodePath tag`, details);
+    this.#problem = redactUrls(problem);
+  }
+
+  /** The message for a person who has typed the path. The advice is for programs. */
+  get messageWithoutAdvice(): string {
+    // A copy, such as a redacting logger makes, has no private fields.
+    return #problem in this ? this.#problem : (this as Error).message;
+  }
 }
 
 /** @throws InvalidArgumentError unless `value` is a non-empty string without a slash */

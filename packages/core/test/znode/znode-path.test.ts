@@ -1,5 +1,8 @@
+import { inspect } from "node:util";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
+import { rejection } from "../../../../test/support/fake/turns.ts";
+import { InvalidArgumentError } from "../../src/errors/client-errors.ts";
 import { znodePath } from "../../src/index.ts";
 import { validatePath } from "../../src/znode/path.ts";
 
@@ -63,6 +66,12 @@ describe("znodePath", () => {
   it("is named by the error for an invalid path", () => {
     expect(() => validatePath("/locks/🦓")).toThrow("znodePath");
   });
+});
+
+it("validatePath() throws an error that a logger prints as a plain InvalidArgumentError", async () => {
+  const error = await rejection(Promise.resolve("/a/").then(validatePath));
+  const plain = Object.assign(new InvalidArgumentError(error.message, { path: "/a/" }), { stack: error.stack });
+  expect([error.constructor.name, inspect(error)]).toEqual(["InvalidArgumentError", inspect(plain)]);
 });
 
 const pieces = ["", ".", "/", "%", "2E", "%2E", "u", "D800", "zookeeper", "\0", "\ud800", "\udc00", "\uffff"];

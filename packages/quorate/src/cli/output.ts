@@ -1,4 +1,5 @@
 import { isatty } from "node:tty";
+import type { InvalidPathError } from "@quorate/core/internal";
 import { createColors } from "picocolors";
 import { enclosingShell } from "./enclosing-shell.ts";
 import { CommandError, codeOf } from "./exit-status.ts";
@@ -208,5 +209,6 @@ export function toJson(value: unknown, indent?: number, replaceString = (text: s
 
 /** Omits the advice for a program whose path is invalid. */
 export function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message.replace("; encode keys with the znodePath tag", "") : String(error);
+  if (!(error instanceof Error)) return String(error);
+  return (error as Partial<InvalidPathError>).messageWithoutAdvice ?? error.message;
 }

@@ -1,6 +1,8 @@
 import { NoNodeError } from "@quorate/core";
+import { validatePath } from "@quorate/core/internal";
 import { ErrorCode } from "@quorate/protocol";
 import { expect, test } from "vitest";
+import { rejection } from "../../../../test/support/fake/turns.ts";
 import { CommandError, UsageError } from "../../src/cli/exit-status.ts";
 import { columns, failureJson } from "../../src/cli/output.ts";
 
@@ -27,4 +29,12 @@ test.each([
   [new UsageError("wrong", { cause: new Error("inner") }), "INVALID_ARGUMENT", undefined],
 ])("failureJson() reports the code of %o", (error, code, path) => {
   expect(JSON.parse(failureJson(error))).toEqual({ error: { code, message: error.message, ...(path && { path }) } });
+});
+
+test.each([
+  ["/a/", 'path must not end with /, got "/a/"'],
+  ["/http://user:hunter2@host", 'path must not have an empty component, got "/http://...@host"'],
+])("failureJson() omits the advice for programs from the error for the path %s", async (path, message) => {
+  const error = await rejection(Promise.resolve(path).then(validatePath));
+  expect(JSON.parse(failureJson(error))).toMatchObject({ error: { code: "INVALID_ARGUMENT", message } });
 });
