@@ -123,6 +123,15 @@ function simplifyTlsError(error: Error): Error {
   return new Error(`TLS failed: ${String(error.reason)}`, { cause: error });
 }
 
+/** The socket has ended without an error. Loggers print a plain Error. */
+export class ServerClosedError extends Error {
+  static override readonly name: string = Error.name;
+
+  constructor() {
+    super("the server closed the connection");
+  }
+}
+
 class SocketStream implements ByteStream {
   readonly #socket: Socket;
   #destroyed = false;
@@ -142,7 +151,7 @@ class SocketStream implements ByteStream {
       failure = simplifyTlsError(error);
     });
     socket.once("close", () => {
-      if (!this.#destroyed) events.close(failure ?? new Error("the server closed the connection"));
+      if (!this.#destroyed) events.close(failure ?? new ServerClosedError());
     });
     this.#socket = socket;
   }

@@ -19,6 +19,8 @@ export interface ServerReport {
   readonly mode: ReportedMode;
   /** The reason, if the server is unreachable or silent. */
   readonly problem?: string;
+  /** The error that `problem` describes. */
+  readonly error?: unknown;
   /** The response time in milliseconds. */
   readonly answerMs?: number;
   readonly version?: string;
@@ -49,7 +51,7 @@ export async function reportOf(query: ServerQuery): Promise<ServerReport> {
   } catch (error) {
     query.signal.throwIfAborted();
     const problem = messageOf(error);
-    return { server, mode: error instanceof WordForbiddenError ? "silent" : "unreachable", problem };
+    return { server, mode: error instanceof WordForbiddenError ? "silent" : "unreachable", problem, error };
   }
 }
 

@@ -1,10 +1,12 @@
 import { once } from "node:events";
 import { type AddressInfo, createConnection, createServer } from "node:net";
 import { networkInterfaces } from "node:os";
+import { createServer as createTlsServer } from "node:tls";
 import { connect } from "@quorate/core";
 import { EmbeddedServer } from "@quorate/testing";
 import { afterEach, expect, test, vi } from "vitest";
 import { refusingPort } from "../../../../../test/support/network/refusing-port.ts";
+import { makeCertificates } from "../../../../../test/support/security/certificates.ts";
 import { measureClock } from "../../../src/commands/doctor/check-clocks.ts";
 import { checkMinSessionTimeout } from "../../../src/commands/doctor/check-min-session-timeout.ts";
 import { checkEnsemble, checkServers } from "../../../src/commands/doctor/check-servers.ts";
@@ -28,7 +30,8 @@ test("checkSession() warns if the server changed the session timeout, and delete
 
 test.for([
   ["leaderServes=no", "is not serving", "This ZooKeeper instance is not currently serving requests\n"],
-  ["maxCnxns", "closes new connections", undefined],
+  ["maxCnxns", "resets new connections", undefined],
+  ["maxCnxns", "closes new connections", ""],
 ] as const)("checkServers() names %s if a server %s", async ([setting, , response]) => {
   await using server = createServer((socket) =>
     socket.once("data", () => (response === undefined ? socket.resetAndDestroy() : socket.end(response))),
@@ -39,6 +42,24 @@ test.for([
     { server: { host: "127.0.0.1", port }, tls: undefined, timeoutMs: 60_000, signal },
   ]);
   expect(finding).toMatchObject({ verdict: "problem", advice: expect.stringContaining(setting) });
+});
+
+test("checkServers() names the TLS port if a server does not respond with TLS", async () => {
+  await using server = createServer((socket) => socket.once("data", () => socket.end("a plain response")));
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const { port } = server.address() as AddressInfo;
+  const [finding] = await checkServers([{ server: { host: "127.0.0.1", port }, tls: {}, timeoutMs: 60_000, signal }]);
+  expect(finding?.advice).toContain("check that this is the TLS port");
+});
+
+test("checkServers() names --tls-cert if a server rejects the handshake", async () => {
+  const { ca, server: identity } = await makeCertificates();
+  await using server = createTlsServer({ ...identity, ca, requestCert: true });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const { port } = server.address() as AddressInfo;
+  const query = { server: { host: "127.0.0.1", port }, tls: { ca }, timeoutMs: 60_000, signal };
+  const [finding] = await checkServers([query]);
+  expect(finding?.advice).toContain("the server rejected the handshake; check that --tls-cert");
 });
 
 test.for([
