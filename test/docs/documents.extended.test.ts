@@ -138,9 +138,9 @@ test("the README of the examples names every example", () => {
   expect(new Set(named)).toEqual(new Set(files.match(/^examples\/[^/]+/gm)));
 });
 
-test("the manual's index links to every page, except decisions", () => {
+test("the manual's index links to every page", () => {
   const index = documents().find(({ path }) => path === "docs/README.md");
   const linked = (index === undefined ? [] : links(index)).map(({ file }) => `docs/${file}`);
-  const pages = documents().filter(({ path }) => /^docs\/(?!README|internals\/adr\/)/.test(path));
+  const pages = documents().filter(({ path }) => /^docs\/(?!README)/.test(path));
   expect(pages.map(({ path }) => path).filter((path) => !linked.includes(path))).toEqual([]);
 });

@@ -8,8 +8,8 @@ import { expressSample } from "./express-sample.ts";
 
 /** Applies the changes that the section on PM2 describes. */
 function underPm2(service: CodeBlock): CodeBlock {
-  const listener = codeBlock("docs/operating/service.md#pm2").code;
-  const exporter = codeBlock("docs/operating/service.md#pm2 2").code.replace(/^import .*/, "");
+  const listener = codeBlock("docs/operating/frameworks.md#pm2").code;
+  const exporter = codeBlock("docs/operating/frameworks.md#pm2 2").code.replace(/^import .*/, "");
   const code = service.code.replace(/^const metrics = .*/m, listener + exporter).replace(/.*"\/metrics".*\n/, "");
   return { ...service, code };
 }

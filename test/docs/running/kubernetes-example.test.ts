@@ -55,8 +55,8 @@ test("the servers of the StatefulSet and of Compose purge their old transaction 
   for (const interval of hours) expect(Number(interval)).toBeGreaterThan(0);
 });
 
-test("service.md shows the probes of the Deployment", () => {
-  const [, block = ""] = /```yaml\n([^`]+)/.exec(readFileSync("docs/operating/service.md", "utf8")) ?? [];
+test("kubernetes.md shows the probes of the Deployment", () => {
+  const [, block = ""] = /```yaml\n([^`]+)/.exec(readFileSync("docs/operating/kubernetes.md", "utf8")) ?? [];
   const { startupProbe, livenessProbe, readinessProbe } = specOf("Deployment", "orders").template.spec.containers[0];
   expect(parse(block).containers[0]).toMatchObject({ startupProbe, livenessProbe, readinessProbe });
 });

@@ -93,17 +93,17 @@ test.runIf(hasChromium)(
     expect((await search("mutex.acquire"))[0]).toBe("classes/_quorate_lock.Mutex.html#acquire");
     expect((await search("LEASE_LOST"))[0]).toBe("manual/reference/errors.html#lease_lost");
     expect(await search("encryption")).toContain("manual/recipes/secrets.html#encrypted-values");
-    expect((await search("graceful shutdown"))[0]).toBe("manual/operating/service.html#graceful-shutdown");
+    expect((await search("graceful shutdown"))[0]).toBe("manual/concepts/cancellation.html#graceful-shutdown");
     const fencing = await search("fencing");
     expect(fencing[0]).toBe("manual/recipes/fencing.html");
     expect(fencing.slice(0, 10)).toEqual(Array(10).fill(expect.stringMatching(/^manual\//)));
 
     // A result on the current page loads nothing, but must still close the dialog.
-    await search("running a migration once");
+    await search("skip work if the lock is taken");
     await page.keyboard.press("ArrowDown");
     await page.keyboard.press("Enter");
     await page.locator("#tsd-search").waitFor({ state: "hidden" });
-    expect(page.url()).toMatch(/locks\.html#running-a-migration-once$/);
+    expect(page.url()).toMatch(/locks\.html#skip-work-if-the-lock-is-taken$/);
   },
 );
 

@@ -192,7 +192,8 @@ test("close() waits for the stated time if the write of a snapshot file hangs", 
 
 test.for([
   ["recipes/leader", /gives the callback (\d+) s/, "shutdown() waits for jobs"],
-  ["operating/service", /`shutdown\(\)` +\| (\d+) s/, "shutdown() waits for all"],
+  ["operating/service", /gives up after (\d+) s/, "shutdown() waits for all"],
+  ["concepts/cancellation", /`shutdown\(\)` +\| (\d+) s/, "shutdown() waits for all"],
   ["concepts/cancellation", /^\| `timeoutMs` +\| (\d+),000/m, "shutdown() waits for all"],
 ] as const)("%s.md agrees with the table of stops in %s", ([page, pattern, row]) => {
   expect(figure(read(page), pattern)).toBe(rows.find(({ name }) => name.startsWith(row))?.seconds);

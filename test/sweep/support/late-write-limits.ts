@@ -9,7 +9,7 @@ interface Limit {
 const afterClose: readonly Moment[] = ["aborted", "idle"];
 
 /**
- * The effects of late writes that guarantees.md states as limits. Add none that it does not state. The scenarios do not
+ * The effects of late writes that packages/core/src/session/README.md states as limits. Add none that it does not state. The scenarios do not
  * reach its other limits.
  */
 const limits: Readonly<Record<string, Limit>> = {

@@ -4,7 +4,8 @@ import { dirname, isAbsolute } from "node:path";
 
 /**
  * Like `writeFile()`, but a full disk leaves a regular file as it was. Unlike a snapshot file, this file belongs to the
- * user, so it keeps its links, owner and mode. `mode` applies only to a new file.
+ * user, so it keeps its links, owner and mode. `mode` applies only to a new file. It needs space for both files, and a
+ * killed process can leave its `.quorate-*.tmp`.
  */
 export async function replaceFile(file: string, text: string, mode = 0o666): Promise<void> {
   const old = statSync(file, { throwIfNoEntry: false });
