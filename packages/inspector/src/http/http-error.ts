@@ -1,6 +1,6 @@
 import { QuorateError } from "@quorate/core";
 import { hasUnknownOutcome, messageOf } from "@quorate/core/internal";
-import { PartialChangeError } from "../inspection/changes/change-refused-error.ts";
+import { InvalidTextError, PartialChangeError } from "../inspection/changes/change-refused-error.ts";
 import type { ErrorBody } from "../view.ts";
 
 /** An invalid or forbidden request. */
@@ -42,5 +42,11 @@ export function statusOf(error: unknown): number {
 export function errorBodyOf(error: unknown): ErrorBody {
   const hasCode = error instanceof HttpError || QuorateError.isQuorateError(error);
   const outcome = error instanceof PartialChangeError ? "partial" : hasUnknownOutcome(error) ? "unknown" : undefined;
-  return { code: hasCode ? error.code : "FAILED", message: messageOf(error), ...(outcome && { outcome }) };
+  const invalidText = error instanceof InvalidTextError ? error.invalidText : undefined;
+  return {
+    code: hasCode ? error.code : "FAILED",
+    message: messageOf(error),
+    ...(outcome && { outcome }),
+    ...(invalidText && { invalidText }),
+  };
 }

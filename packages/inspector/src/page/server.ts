@@ -1,4 +1,13 @@
-import type { Change, ChangeWarning, ConfigVersion, ErrorBody, SearchResult, TreePage, ZnodeView } from "../view.ts";
+import type {
+  Change,
+  ChangeWarning,
+  ConfigVersion,
+  ErrorBody,
+  InvalidText,
+  SearchResult,
+  TreePage,
+  ZnodeView,
+} from "../view.ts";
 
 interface Failed {
   readonly error: ErrorBody;
@@ -10,17 +19,21 @@ export class ConflictError extends Error {}
 class RequestError extends Error {
   readonly outcome: ErrorBody["outcome"];
   /** Undefined if the response did not come from the inspector. */
-  readonly code: string | undefined;
+  readonly body: ErrorBody | undefined;
 
-  constructor(message: string, outcome: ErrorBody["outcome"], code?: string) {
+  constructor(message: string, outcome: ErrorBody["outcome"], body?: ErrorBody) {
     super(message);
     this.outcome = outcome;
-    this.code = code;
+    this.body = body;
   }
 }
 
 export function hasCode(error: unknown, code: string): boolean {
-  return error instanceof RequestError && error.code === code;
+  return error instanceof RequestError && error.body?.code === code;
+}
+
+export function invalidTextOf(error: unknown): InvalidText | undefined {
+  return error instanceof RequestError ? error.body?.invalidText : undefined;
 }
 
 export function isOutcomeUnknown(error: unknown): boolean {
@@ -69,7 +82,7 @@ async function fetchJson<Body>(address: string, options?: RequestInit): Promise<
   if (response.ok && body !== undefined) return body as Body;
   const error = (body as Failed | undefined)?.error;
   if (error?.code === "BAD_VERSION") throw new ConflictError(error.message);
-  if (error?.message !== undefined) throw new RequestError(error.message, error.outcome, error.code);
+  if (error?.message !== undefined) throw new RequestError(error.message, error.outcome, error);
   // A proxy may have given up on a request that the inspector has completed.
   const isRejected = response.status >= 400 && response.status < 500;
   throw new RequestError(messageOf(response, text), isRejected ? undefined : "unknown");

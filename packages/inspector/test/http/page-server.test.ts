@@ -156,6 +156,18 @@ test("an invalid request gets an HTTP error status and an error code", async () 
   expect(await web.send("/change")).toMatchObject({ status: 405, headers: { allow: "POST" } });
 });
 
+test("POST /change returns the problem and the position of an invalid text as fields", async () => {
+  await client.create("/config/pool", '{"size":10}', { parents: true });
+  const web = await served({ allowChanges: true });
+  const response = await web.change({ do: "edit-config", path: "/config/pool", text: '{\n"size":}', version: 0 });
+  const message = "the text is not valid json: expected a value at line 2, column 8";
+  expect(JSON.parse(response.text).error).toEqual({
+    code: "CHANGE_REFUSED",
+    message: `edit /config/pool: ${message}`,
+    invalidText: { message, position: { line: 2, column: 8 } },
+  });
+});
+
 test("POST /change requires allowChanges, a matching Origin and a JSON body within the size limit", async () => {
   const edit = { do: "edit-config", path: "/config/limits", text: '{"limit":20}', version: 0 };
   await client.create("/config/limits", '{"limit":10}', { parents: true });

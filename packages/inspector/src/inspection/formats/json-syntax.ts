@@ -1,3 +1,5 @@
+import type { TextPosition } from "../../view.ts";
+
 /** The first syntax error in a string. `reason` never quotes the string, which may contain secrets. */
 interface SyntaxIssue {
   readonly reason: string;
@@ -9,22 +11,34 @@ const literal = /true|false|null|-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/y;
 const plainCharacters = /[^"\\\u0000-\u001f]*/y;
 const escapeSequence = /\\(?:["\\/bfnrt]|u[\da-fA-F]{4})/y;
 
-/**
- * Describes why `JSON.parse()` rejects a string, as in `expected a value at line 2, column 8`. Its own messages quote
- * the string, and often lack a position.
- */
-export function describeJsonError(text: string): string {
-  const issue = new JsonScanner(text).firstIssue();
-  return issue === undefined ? "syntax error" : describeIssue(text, issue);
+/** A syntax error, with its position if that is known. */
+export interface LocatedIssue {
+  readonly reason: string;
+  readonly position?: TextPosition | undefined;
 }
 
-/** Lines and columns start at 1. A line ends with LF, CRLF or CR. */
-export function describeIssue(text: string, { reason, offset }: SyntaxIssue): string {
+/** Finds why `JSON.parse()` rejects a string. Its own messages quote the string, and often lack a position. */
+export function findJsonError(text: string): LocatedIssue {
+  const issue = new JsonScanner(text).firstIssue();
+  return issue === undefined ? { reason: "syntax error" } : locateIssue(text, issue);
+}
+
+export function describeJsonError(text: string): string {
+  return describeIssue(findJsonError(text));
+}
+
+/** As in `expected a value at line 2, column 8`. */
+export function describeIssue({ reason, position }: LocatedIssue): string {
+  return position === undefined ? reason : `${reason} at line ${position.line}, column ${position.column}`;
+}
+
+/** A line ends with LF, CRLF or CR. */
+export function locateIssue(text: string, { reason, offset }: SyntaxIssue): LocatedIssue {
   let [line, lineStart] = [1, 0];
   for (const lineEnd = /\r\n?|\n/g; lineEnd.test(text) && lineEnd.lastIndex <= offset; line++) {
     lineStart = lineEnd.lastIndex;
   }
-  return `${reason} at line ${line}, column ${offset - lineStart + 1}`;
+  return { reason, position: { line, column: offset - lineStart + 1 } };
 }
 
 /** Does not recurse, so that no depth overflows the stack. Each step returns the reason why it failed, if it did. */
