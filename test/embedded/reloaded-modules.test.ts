@@ -10,9 +10,11 @@ async function reload() {
   vi.resetModules();
   return {
     ...(await import("@quorate/core")),
+    ...(await import("@quorate/config")),
     ...(await import("@quorate/lock")),
     ...(await import("@quorate/leader")),
     ...(await import("@quorate/liveness")),
+    ...(await import("@quorate/registry")),
     ...(await import("@quorate/sync")),
     ...(await import("@quorate/testing/simulation")),
   };
@@ -77,6 +79,27 @@ test("reloaded recipes work with the old client, also under fake timers", async 
     expect(server.leaks().ephemerals).toHaveLength(2);
   }
   expect(server.leaks().ephemerals).toEqual([]);
+});
+
+test("a reloaded ConfigWatcher follows its znode through the old client", async () => {
+  await client.create("/config", "1");
+  await using config = await copy.ConfigWatcher.open(client, "/config");
+  await client.set("/config", "2");
+  await eventually(() => expect(config.value).toBe(2));
+});
+
+test("a reloaded registry registers and discovers through the old client", async () => {
+  await using registry = new copy.ServiceRegistry(client);
+  await using orders = await registry.discover("orders");
+  await registry.register({ name: "orders", id: "a", address: "10.0.0.1", port: 80 });
+  await eventually(() => expect(orders.instances).toMatchObject([{ id: "a", address: "10.0.0.1" }]));
+});
+
+test("a reloaded CountDownLatch counts down through the old client", async () => {
+  const latch = new copy.CountDownLatch(client, "/latch", { count: 1 });
+  await latch.countDown();
+  await latch.wait({ timeoutMs: 5_000 });
+  expect(await client.children("/latch")).not.toEqual([]);
 });
 
 test("a reloaded simulate() serves the old connect(), and excludes the old simulate()", async () => {
