@@ -26,7 +26,7 @@ import {
 import { type TypedValue } from "@quorate/core/recipe";
 import { applyUpdate } from "./apply-update.ts";
 import { hasEqualState, recordOrigins } from "./class-instances.ts";
-import { edited, yieldIfLarge } from "./editing/edited.ts";
+import { editText, yieldIfLarge } from "./editing/edited.ts";
 import { EditError, UnknownFormError } from "./editing/errors.ts";
 import { isSame } from "./editing/same.ts";
 import type { Syntax } from "./editing/syntax.ts";
@@ -61,8 +61,10 @@ interface UpdateOptions<Value> extends UpdateRules {
 
 /**
  * Computes the result of an `update()`, which applies only the callback's changes to the stored value. With a syntax,
- * it also preserves the rest of the text.
+ * it also preserves the rest of the text. It reads the current value, and then lets `planMerge()` or `planReplacement()`
+ * run the callback and compute the bytes.
  *
+ * @param typed for `edit()`, it has no schema, and `planEdit()` validates the result afterwards
  * @returns the plan, and the value before the change
  * @throws the recipe's error for an invalid value, NoNodeError; errors of `change`
  */
@@ -97,7 +99,7 @@ export async function planUpdate<Value>(
     source = withInstancesOf(value, twin) as Value;
   }
   let next: unknown;
-  const changed = async (draft: Value, linked?: Draft): Promise<unknown> => {
+  const runChange = async (draft: Value, linked?: Draft): Promise<unknown> => {
     const run = (): unknown => (linked === undefined ? change(draft as never) : linked.run(change));
     next = await applyUpdate(typed, node, draft, run, { keepsKind, op });
     // Check the limits first, because comparing and editing are recursive.
@@ -105,7 +107,7 @@ export async function planUpdate<Value>(
     if (exceeded !== undefined) throw typed.invalidError("the value is invalid", exceeded, op);
     return next;
   };
-  const base = { typed, node, op, data, value, source, hasInstances, kept, changed };
+  const base = { typed, node, op, data, value, source, hasInstances, kept, runChange };
   const plan = await (editsText || format.hasSchema
     ? planMerge(base, stored, syntax, editsText)
     : planReplacement(base, syntax !== undefined));
@@ -142,7 +144,7 @@ interface Base<Value> {
   /** The plan if nothing changes; undefined for the fallback value, which is not stored yet. */
   readonly kept: Plan<Value> | undefined;
   /** Runs the callback. */
-  readonly changed: (draft: Value, linked?: Draft) => Promise<unknown>;
+  readonly runChange: (draft: Value, linked?: Draft) => Promise<unknown>;
 }
 
 /** Editing keeps several copies of the text and of the value in memory, and the position of each part. */
@@ -172,8 +174,8 @@ async function isAsEncoded<Value>(
  * @param isStable whether the codec is known to encode an unchanged value to the stored bytes
  */
 async function planReplacement<Value>(base: Base<Value>, isStable: boolean): Promise<Plan<Value>> {
-  const { typed, node, op, data, value, source, hasInstances, kept, changed } = base;
-  const next = await changed(isStable ? treeOf(source) : copyOf(source));
+  const { typed, node, op, data, value, source, hasInstances, kept, runChange } = base;
+  const next = await runChange(isStable ? treeOf(source) : copyOf(source));
   // Copies are equal even if the originals are from different realms.
   if (kept !== undefined && !isStable && hasEqualState(copyOf(next), copyOf(value), "draft")) {
     // A custom codec may encode private fields that no comparison can see.
@@ -192,13 +194,13 @@ async function planReplacement<Value>(base: Base<Value>, isStable: boolean): Pro
  */
 async function planMerge<Value>(
   base: Base<Value>,
-  before: DecodeResult<unknown>,
+  storedResult: DecodeResult<unknown>,
   syntax: Syntax | undefined,
   editsText: boolean,
 ): Promise<Plan<Value>> {
-  const { typed, node, op, data, value, source, kept, changed } = base;
+  const { typed, node, op, data, value, source, kept, runChange } = base;
   const { format } = typed;
-  const stored = before.kind === "value" ? before.value : undefined;
+  const stored = storedResult.kind === "value" ? storedResult.value : undefined;
   const failure = (error: EditError): Error => {
     const issues = [{ message: error.message, path: error.path }];
     return typed.invalidError(summaryOf(error, op === "edit"), { kind: "invalid", reason: "unencodable", issues }, op);
@@ -206,13 +208,13 @@ async function planMerge<Value>(
   if (syntax === undefined && !isPlainData(stored))
     throw failure(new UnknownFormError("the codec decodes instances, into which no change can be merged"));
   const draft = treeOf(source);
-  if (before.kind === "invalid") {
-    const result = await changed(draft);
+  if (storedResult.kind === "invalid") {
+    const result = await runChange(draft);
     if (kept !== undefined && isSame(result, value)) return kept;
-    throw typed.invalidError(uneditable, { ...before, reason: "unencodable" }, op);
+    throw typed.invalidError(uneditable, { ...storedResult, reason: "unencodable" }, op);
   }
   const linked = new Draft(stored, format.hasSchema ? value : stored, draft);
-  const next = await changed(draft, linked);
+  const next = await runChange(draft, linked);
   if (kept !== undefined && isUntouched(linked.root, next)) return kept;
   const reject = async (error: unknown): Promise<never> => {
     // If set() would fail too, its error names the cause.
@@ -246,8 +248,8 @@ async function planMerge<Value>(
     if (syntax === undefined) await assertKeepsEntries(typed, node, after.value, encoded, op, value);
     return { kind: "write", written: encoded };
   }
-  const { data: text, decoded } = await edited(format, syntax, data, stored, after.value).catch(reject);
-  return { kind: "write", written: validated(typed, text, await format.readDecoded(text, decoded), op) };
+  const { data: text, decoded } = await editText(format, syntax, data, stored, after.value).catch(reject);
+  return { kind: "write", written: unwrapOrThrow(typed, text, await format.readDecoded(text, decoded), op) };
 }
 
 function isUntouched(root: Part, next: unknown): boolean {
@@ -284,7 +286,7 @@ function summaryOf(error: unknown, editsStoredForm: boolean): string {
 }
 
 /** @param result what readers get for the data */
-export function validated<Value>(
+export function unwrapOrThrow<Value>(
   typed: TypedValue<Value>,
   data: Uint8Array,
   result: DecodeResult<Value>,

@@ -20,14 +20,14 @@ const driverOptions: OptionNames<WireDriverOptions> = defineOptions({ transport:
 export function wireDriver(options: WireDriverOptions = {}): Driver {
   checkOptions(options, driverOptions, { op: "wireDriver" });
   const { transport = defaultTransport() } = options;
-  const open = sessionOpener({ transport, connect: (session, events) => new Connection(session, events) });
+  const open = sessionOpener({ transport, connect: (settings, events) => new Connection(settings, events) });
   return {
     name: "wire",
     capabilities: allCapabilities,
     isRealTime: transport.isRealTime,
-    open(session, events) {
-      if (session.tls !== undefined) checkTls(transport, session.tls);
-      return open(session, events);
+    open(sessionOptions, events) {
+      if (sessionOptions.tls !== undefined) checkTls(transport, sessionOptions.tls);
+      return open(sessionOptions, events);
     },
   };
 }

@@ -30,7 +30,7 @@ export async function yieldIfLarge(data: Uint8Array | null | undefined): Promise
  * @returns the new document, and what it decodes to
  * @throws EditError
  */
-export async function edited(
+export async function editText(
   format: Format<unknown>,
   syntax: Syntax,
   data: Uint8Array,

@@ -32,7 +32,7 @@ const request: ConnectRequest = {
 const exists: Operation = { op: "exists", path: "/a", watch: false };
 
 let relay: Relay;
-let ticket: ConnectionOptions["ticket"];
+let sessionState: ConnectionOptions["sessionState"];
 let toServer: Buffer[];
 let eventLog: string[];
 let fromServer: (bytes: Uint8Array) => void;
@@ -60,9 +60,9 @@ const transport: Transport = {
 
 beforeEach(async () => {
   [toServer, eventLog, seen, isAdmitted] = [[], [], [], true];
-  ticket = newSessionState();
+  sessionState = newSessionState();
   const target = { host: "zk", address: "192.0.2.1", port: 2181, tls: undefined };
-  const options = { transport, target, ticket, maxRequestBytes: 1_000_000 } as ConnectionOptions;
+  const options = { transport, target, sessionState, maxRequestBytes: 1_000_000 } as ConnectionOptions;
   relay = new Relay(options, {
     open() {},
     arrived: ({ kind }) => void eventLog.push(kind),
@@ -147,7 +147,7 @@ test("the relay sends the driver's ConnectRequest instead of the C client's", ()
 });
 
 test("the relay breaks on a response that arrives before the handshake was sent", () => {
-  const early = new Relay({ transport, ticket } as ConnectionOptions, {
+  const early = new Relay({ transport, sessionState } as ConnectionOptions, {
     open() {},
     arrived() {},
     broken: ({ message }) => void eventLog.push(message),
@@ -173,7 +173,7 @@ test("a ConnectResponse that is not admitted neither reaches the C client nor co
     bytes += chunk.length;
   });
   fromServer(connectResponse());
-  expect(ticket.evidence.acknowledgedAt).toBeUndefined();
+  expect(sessionState.evidence.acknowledgedAt).toBeUndefined();
   isAdmitted = true;
   await open();
   expect(bytes).toBe(connectResponse().length);
@@ -182,7 +182,7 @@ test("a ConnectResponse that is not admitted neither reaches the C client nor co
 test("the relay acknowledges the handshake's send time, and reports a later close without handshake hints", async () => {
   const before = performance.now();
   await open();
-  expect(ticket.evidence.acknowledgedAt).toBeLessThan(before);
+  expect(sessionState.evidence.acknowledgedAt).toBeLessThan(before);
   hangUp();
   expect(eventLog).toEqual(["the server hung up"]);
 });
@@ -259,7 +259,7 @@ test("an unsolicited response breaks the relay and does not reach the C client",
 
 test("a write that times out in the ensemble breaks the relay and does not confirm the session", async () => {
   await open();
-  const { acknowledgedAt } = ticket.evidence;
+  const { acknowledgedAt } = sessionState.evidence;
   const write: Operation = { op: "delete", path: "/a", version: -1 };
   expectCall(write);
   send(5, write);
@@ -268,7 +268,7 @@ test("a write that times out in the ensemble breaks the relay and does not confi
   respond(Xid.ping, -7);
   respond(5, -7);
   expect(eventLog).toEqual(["pong", expect.stringContaining("timed out in the ensemble")]);
-  expect(ticket.evidence.acknowledgedAt).toBe(acknowledgedAt);
+  expect(sessionState.evidence.acknowledgedAt).toBe(acknowledgedAt);
 });
 
 test("a response above 64 MiB rejects its read, and the relay continues after it", async () => {
@@ -288,7 +288,7 @@ test("a response above 64 MiB rejects its read, and the relay continues after it
 
 test("Relay.destroy() closes a session on Keeper", async () => {
   await open();
-  ticket.keeper = new Set();
+  sessionState.keeper = new Set();
   relay.destroy();
   expect(types()).toEqual([OpCode.closeSession]);
 });

@@ -1,15 +1,17 @@
+/**
+ * The base of a compare-and-set is the state of the znode that the new value was computed from. The server compares
+ * only its version, which restarts at 0 in a recreated znode and goes back in a restored one. So a write must be sent
+ * immediately after a response that confirms its base.
+ *
+ * @module
+ */
+
 import { QuorateError, type Stat } from "@quorate/protocol";
 import type { CallOptions } from "../../async/deadline.ts";
 import type { Client } from "../../client/client.ts";
 import { ignoreNoNode } from "../../errors/server-errors.ts";
 import type { Znode } from "../../operations/znode-types.ts";
 import { timers } from "../../time/timers.ts";
-
-/**
- * The base of a compare-and-set is the state of the znode that the new value was computed from. The server compares
- * only its version, which restarts at 0 in a recreated znode and goes back in a restored one. So a write must be sent
- * immediately after a response that confirms its base.
- */
 
 /**
  * When each stat of the current tick was received, by `performance.now()`. A fake clock does no harm here: a jump costs

@@ -1,5 +1,5 @@
-/** Tracks the reads with which a client's views follow up on watch events, so that a new holder can wait for them. */
-export class ViewReads {
+/** Tracks the reads with which a client's caches follow up on watch events, so that a new holder can wait for them. */
+export class CacheReads {
   /** Resolves when the newest read has settled. Responses arrive in order, so that covers the earlier ones. */
   inFlight: Promise<void> | undefined;
 
