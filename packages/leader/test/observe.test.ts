@@ -25,7 +25,7 @@ it("observeLeader() waits until all contenders are read, so it never reports a l
     [Symbol.asyncDispose]: async () => {},
   };
   const proclamation = { ...cache, get: () => undefined, changes: async function* () {} };
-  const client = { cache: async () => proclamation, openCache: async () => cache };
+  const client = { cache: async (_: string, { mode }: { mode: string }) => (mode === "node" ? proclamation : cache) };
   const leaders = observeLeader(client as unknown as Client, latchQueue("/l"), new AbortController().signal);
   expect((await leaders.next()).value).toBeUndefined();
   const next = leaders.next();

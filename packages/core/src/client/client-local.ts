@@ -1,3 +1,4 @@
+import { isPromise } from "../async/promises.ts";
 import { sharedState } from "../runtime/realm.ts";
 
 /**
@@ -13,7 +14,8 @@ export function clientLocal<T extends object, C extends object = object>(
   const states = sharedState(name, () => new WeakMap<object, T>());
   return (client) => {
     // A wrapper has the same `closed` promise as its client. A test's fake may lack it.
-    const key = (client as { readonly closed?: object }).closed ?? client;
+    const { closed } = client as { readonly closed?: unknown };
+    const key = isPromise(closed) ? closed : client;
     let state = states.get(key);
     if (state === undefined) states.set(key, (state = create(client)));
     return state;

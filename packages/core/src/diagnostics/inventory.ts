@@ -5,7 +5,6 @@
  *
  * @module
  */
-import { clientLocal } from "../client/client-local.ts";
 import { sharedState } from "../runtime/realm.ts";
 import { coreOf, type Session } from "../session/session.ts";
 import { isSimulated } from "../time/simulation-scope.ts";
@@ -30,11 +29,11 @@ const inventory = sharedState("inventory", () => {
   return {
     clients,
     collected: new FinalizationRegistry<WeakRef<object>>((ref) => void clients.delete(ref)),
+    sessions: new WeakMap<object, Session>(),
     leases: new WeakMap<Session, Map<object, Acquisition>>(),
     recipes: new WeakMap<object, object>(),
   };
 });
-const latestOf = clientLocal("latest-sessions", (): { session?: Session } => ({}));
 
 /**
  * A simulated client is left out, because it belongs to another process than the rest of its thread.
@@ -51,7 +50,7 @@ export function recordClient(client: object): () => void {
 
 /** The leases of an earlier session have ended with it. */
 export function recordSession(client: object, session: Session): void {
-  latestOf(client).session = session;
+  inventory.sessions.set(client, session);
 }
 
 export function openClients(): object[] {
@@ -67,7 +66,7 @@ export function acquisitionsOf(session: Session): Map<object, Acquisition> {
 
 export function heldLeases(): HeldLease[] {
   return openClients().flatMap((client) => {
-    const { session } = latestOf(client);
+    const session = inventory.sessions.get(client);
     if (session === undefined) return [];
     const { nowMs } = coreOf(session);
     const chroot = session.chroot.prefix || undefined;

@@ -2,7 +2,7 @@ import type { Operation, Stat, WatchEventType } from "@quorate/protocol";
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import { stat } from "../../../../test/support/fake/stat.ts";
 import { cacheReader } from "../../src/cache/cache-reader.ts";
-import { openCache, type TreeCache } from "../../src/cache/znode-cache.ts";
+import { internalCacheOptions, openCache, type TreeCache } from "../../src/cache/znode-cache.ts";
 import { ClosedError, ConnectionLossError, TooLargeError } from "../../src/errors/client-errors.ts";
 import { NoAuthError, NoNodeError, NotReadOnlyError, ServerError } from "../../src/errors/server-errors.ts";
 import { WatchHub } from "../../src/watch/watch-hub.ts";
@@ -507,8 +507,12 @@ describe("a cache and znodes that the server sends no events for", () => {
   const poll = (): void => void vi.advanceTimersByTime(5_000);
 
   async function openChildren(tree: Tree) {
-    const options = { mode: "children", unreadable: true } as const;
-    const opening = openCache(cacheReader(executor, sharedBy(hub)), "/r", options, { probesWhenSettling: true });
+    const options = {
+      mode: "children",
+      unreadable: true,
+      ...internalCacheOptions({ probesWhenSettling: true }),
+    } as const;
+    const opening = openCache(cacheReader(executor, sharedBy(hub)), "/r", options);
     await settle();
     await respondToAll(tree);
     link.takeLog();

@@ -15,10 +15,10 @@ test("clientLocal() returns the client's state for a wrapper of that client", ()
   expect(stateOf(new Proxy(client, {}))).toBe(stateOf(client));
 });
 
-test("clientLocal() keeps the states of two fakes without `closed` apart", () => {
-  const fake = {};
+test.for([undefined, false])("clientLocal() keeps the states of two fakes apart whose `closed` is %s", (closed) => {
+  const fake = { closed };
   expect(stateOf(fake)).toBe(stateOf(fake));
-  expect(stateOf(fake)).not.toBe(stateOf({}));
+  expect(stateOf(fake)).not.toBe(stateOf({ closed }));
 });
 
 test("clientLocal() of a second copy of core returns the same state", async () => {

@@ -7,6 +7,31 @@ export interface SnapshotSettings {
   readonly snapshotAfterMs: number;
 }
 
+/** The settings of a snapshot file that only the dispatcher passes. */
+export interface DispatcherSnapshot {
+  /** For `services()`: the file of the dispatcher's list of names. */
+  readonly names?: SnapshotSettings | undefined;
+  /**
+   * For `discover()`: create the file only when the service has an entry. Otherwise the dispatcher would leave a file for
+   * every requested name that does not exist.
+   */
+  readonly skipsEmpty?: boolean;
+}
+
+const dispatcherKey: unique symbol = Symbol.for("quorate.registry.dispatcher-snapshot");
+
+/**
+ * Returns an object to spread into the options of `discover()` or `services()`. A parameter would be plainer, but the
+ * registry may be an application's subclass or wrapper, which forwards only the documented arguments.
+ */
+export function dispatcherSnapshotOptions(snapshot: DispatcherSnapshot): object {
+  return { [dispatcherKey]: snapshot };
+}
+
+export function dispatcherSnapshotIn(options: object): DispatcherSnapshot {
+  return (options as { readonly [dispatcherKey]?: DispatcherSnapshot })[dispatcherKey] ?? {};
+}
+
 const minIntervalMs = 1_000;
 /** A write encodes every znode. An interval that grows with their number bounds its share of the CPU time. */
 const intervalPerZnodeMs = 1;

@@ -7,7 +7,8 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { testLogger } from "../../../../test/support/logger.ts";
 import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
-import { ServiceRegistry, type ServiceSource } from "../../src/index.ts";
+import { dispatcherSnapshotOptions } from "../../src/discovery/view-snapshot.ts";
+import { ServiceRegistry } from "../../src/index.ts";
 
 async function setUp() {
   const directory = await mkdtemp(join(tmpdir(), "quorate-snapshot-"));
@@ -77,8 +78,8 @@ test("discover() waits for the server after snapshotAfterMs if there is no file"
 
 test("a dispatcher's view creates no file for an empty service, but empties an existing file", async () => {
   const { client, registry, options, add, save, saved } = await setUp();
-  const source: ServiceSource = registry;
-  const discover = () => source.discover("orders", options, { skipsEmptySnapshot: true });
+  const dispatcherOptions = { ...options, ...dispatcherSnapshotOptions({ skipsEmpty: true }) };
+  const discover = () => registry.discover("orders", dispatcherOptions);
   await (await discover()).close();
   expect(existsSync(options.snapshotFile)).toBe(false);
 
