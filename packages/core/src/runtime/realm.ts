@@ -6,9 +6,13 @@
  * @module
  */
 
-/** `instanceof Error` for errors of any realm. */
+import { types } from "node:util";
+
+/** `instanceof Error` for errors of any realm. It reads no missing property, for which a strict proxy would throw. */
 export function isError(value: unknown): value is Error {
-  return value instanceof Error || errorTags.has(Object.prototype.toString.call(value));
+  if (value instanceof Error || types.isNativeError(value)) return true;
+  const hasTag = typeof value === "object" && value !== null && Symbol.toStringTag in value;
+  return hasTag && errorTags.has(Object.prototype.toString.call(value));
 }
 
 const errorTags: ReadonlySet<string> = new Set(["[object Error]", "[object DOMException]"]);
