@@ -97,7 +97,8 @@ test("every item is processed at least once and acked exactly once while consume
   try {
     const acks = async (): Promise<number> => (await childrenOf("/queue/acks")).length;
     const killed: number[] = [];
-    const frozen = new Map<number, Worker>();
+    // By worker: the item of the first frozen consumer is delivered again, so the second one can hold it too.
+    const frozen = new Map<Worker, number>();
     const thaws: Promise<void>[] = [];
     // Each victim holds an item when it is either killed and replaced, or frozen for longer than its session timeout.
     for (const [round, progress] of [40, 120, 200, 280].entries()) {
@@ -109,7 +110,7 @@ test("every item is processed at least once and acked exactly once while consume
         victim.process.kill("SIGKILL");
         running[round] = startConsumer();
       } else {
-        frozen.set(hit, victim);
+        frozen.set(victim, hit);
         thaws.push(sleep(8_000).then(() => victim.process.kill("SIGCONT")));
       }
     }
@@ -139,12 +140,12 @@ test("every item is processed at least once and acked exactly once while consume
     expect(new Set(acked).size).toBe(acked.length);
     expect(new Set(of("processing")).size).toBe(total);
     const silent = values.filter((value) => !acked.includes(value));
-    const interrupted = [...killed, ...frozen.keys()];
+    const interrupted = [...killed, ...frozen.values()];
     expect(silent.filter((value) => !interrupted.includes(value))).toEqual([]);
     // A consumer that was frozen with an item had its ack rejected after resuming, unless the ack was already in
     // flight. In its next session, it can receive the same item again.
     expect(frozen.size).toBe(2);
-    for (const [value, worker] of frozen) {
+    for (const [worker, value] of frozen) {
       const kinds = (await worker.entries()).filter((entry) => entry.value === value).map(({ kind }) => kind);
       expect(kinds.join()).toMatch(/^processing,(acked|rejected(,processing,acked)?)$/);
     }
