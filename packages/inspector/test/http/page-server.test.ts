@@ -156,7 +156,7 @@ test("an invalid request gets an HTTP error status and an error code", async () 
   expect(await web.send("/change")).toMatchObject({ status: 405, headers: { allow: "POST" } });
 });
 
-test("POST /change returns the problem and the position of an invalid text as fields", async () => {
+test("POST /change returns the problem and the position of a syntax error as fields", async () => {
   await client.create("/config/pool", '{"size":10}', { parents: true });
   const web = await served({ allowChanges: true });
   const response = await web.change({ do: "edit-config", path: "/config/pool", text: '{\n"size":}', version: 0 });
