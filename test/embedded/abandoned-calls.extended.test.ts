@@ -104,19 +104,19 @@ const rows: Record<string, Row> = {
     },
   },
   "IdGenerator.next()": { start: (client) => (call) => new IdGenerator(client, path).next(call) },
-  "SharedValue.set() and update()": {
+  "SharedValue.set() and edit()": {
     start: (client) => async (call) => {
       const value = new SharedValue<number>(client, path, { initial: 0 });
       await value.set(1, call);
-      await value.update((count) => count + 1, call);
+      await value.edit((count) => count + 1, call);
     },
   },
-  "ConfigWatcher.set() and update()": {
+  "ConfigWatcher.set() and edit()": {
     async start(client) {
       const config = await ConfigWatcher.open(client, path, { codec: "text", default: "", history: 2 });
       return async (call) => {
         await config.set("a", call);
-        await config.update((text) => `${text}b`, call);
+        await config.edit((text) => `${text}b`, call);
       };
     },
   },

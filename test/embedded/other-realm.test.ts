@@ -42,11 +42,11 @@ test("codecs accept and return bytes from another realm", async () => {
   expect([await stored("/bytes"), await stored("/custom")]).toEqual(["hi", "hi"]);
 });
 
-test("ConfigWatcher.update() keeps comments and unknown keys if the new value is from another realm", async () => {
+test("ConfigWatcher.edit() keeps comments if the new value is from another realm", async () => {
   await client.create("/config", "pool:\n  # per process\n  size: 1\nunknown: true\n");
   const schema = z.object({ pool: z.object({ size: z.number() }) });
   await using config = await ConfigWatcher.open(client, "/config", { codec: "yaml", schema });
-  await config.update(() => foreign("{ pool: { size: 2 } }"));
+  await config.edit(() => foreign("{ pool: { size: 2 }, unknown: true }"));
   expect(await stored("/config")).toBe("pool:\n  # per process\n  size: 2\nunknown: true\n");
 });
 
@@ -62,8 +62,8 @@ test("ConfigWatcher freezes and copies values from another realm, and does not w
   value.tags.clear();
   value.key.fill(9);
   expect(config.value).toMatchObject({ hosts: new Map([[1, 2]]), tags: new Set([1]), key: new Uint8Array(1) });
-  await config.update(() => {});
-  await config.update(() => foreign(source));
+  await config.edit(() => {});
+  await config.edit(() => foreign(source));
   expect(await stored("/config")).toBe("a");
 });
 

@@ -74,7 +74,7 @@ test("reloaded recipes work with the old client, also under fake timers", async 
     vi.advanceTimersByTime(3_600_000);
     lease.assertHeld();
     await new copy.SharedValue<number>(client, "/value").set(1);
-    await new copy.SharedValue<number>(client, "/value").update((value) => value + 1);
+    await new copy.SharedValue<number>(client, "/value").edit((value) => value + 1);
     expect((await client.get("/value")).data).toEqual(expect.objectContaining({ 0: "2".charCodeAt(0) }));
     expect(server.leaks().ephemerals).toHaveLength(2);
   }

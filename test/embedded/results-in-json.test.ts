@@ -122,7 +122,7 @@ test("put() rejects the bigints of a result without a schema, as it rejects any 
 });
 
 test.each(["json", "yaml", "toml"] as const)(
-  "set() and update() write a result in %s as they write its spread",
+  "set() and edit() write a result in %s as they write its spread",
   async (codec) => {
     await using server = await EmbeddedServer.start();
     await using client = await connect(server.connectString, { logger: false });
@@ -137,7 +137,7 @@ test.each(["json", "yaml", "toml"] as const)(
     const stored = async (path: string, value: z.output<typeof change>): Promise<string> => {
       await using config = await ConfigWatcher.open(client, path, { codec, schema, default: {} });
       await config.set({ first: value });
-      await config.update((draft) => {
+      await config.edit((draft) => {
         draft.second = value;
       });
       return Buffer.from((await client.get(path)).data ?? []).toString();

@@ -135,7 +135,7 @@ const safetyCalls: readonly (readonly [
   ["client.get()", "quorum", true, (options) => client.get(path, options)],
   ["transaction.commit()", "version", 0, (options) => client.transaction().create(path).commit(options)],
   ["counter.set()", "version", 0, (options) => new AtomicCounter(client, path).set(1, options)],
-  ["value.update()", "version", 0, (options) => new SharedValue(client, path, { initial: 0 }).update(() => 1, options)],
+  ["value.edit()", "version", 0, (options) => new SharedValue(client, path, { initial: 0 }).edit(() => 1, options)],
   ["barrier.set()", "mode", "ephemeral", (options) => new Barrier(client, path).set(options)],
   ["barrier.remove()", "version", 0, (options) => new Barrier(client, path).remove(options)],
   ["mutex.acquire()", "ttlMs", 1_000, (options) => new Mutex(client, path).acquire(options)],
@@ -214,7 +214,7 @@ const resultCalls: readonly (readonly [
   ["failed.deleteAll()", "id", "a", (options) => new Queue(client, path).failed.deleteAll(options)],
   ["failed.retryAll()", "delayMs", 1, (options) => new Queue(client, path).failed.retryAll(options)],
   ["value.set()", "path", "a", (options) => new SharedValue(client, path).set(1, options)],
-  ["value.update()", "schema", {}, (options) => new SharedValue(client, path, { initial: 0 }).update(() => 1, options)],
+  ["value.edit()", "schema", {}, (options) => new SharedValue(client, path, { initial: 0 }).edit(() => 1, options)],
   ["registry.discover()", "version", "2", (options) => new ServiceRegistry(client).discover("orders", options)],
 ];
 

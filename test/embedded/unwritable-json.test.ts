@@ -44,8 +44,8 @@ async function expectRejection(write: () => Promise<unknown>, code: string, reas
 
 describe.each<[string, string, Write]>([
   ...replacements,
-  ["SharedValue.update()", "SHARED_VALUE_INVALID", (value) => new SharedValue(client, "/value").update(() => value)],
-  ["ConfigWatcher.update()", "CONFIG_INVALID", (value) => config.update(() => value)],
+  ["SharedValue.edit()", "SHARED_VALUE_INVALID", (value) => new SharedValue(client, "/value").edit(() => value)],
+  ["ConfigWatcher.edit()", "CONFIG_INVALID", (value) => config.edit(() => value)],
   ["register()", "INVALID_ARGUMENT", (payload) => new ServiceRegistry(client).register({ name: "a", payload })],
 ])("%s", (_, code, write) => {
   test.for<[string, unknown, string]>([
@@ -73,8 +73,8 @@ describe.each(replacements)("%s", (_, code, write) => {
   );
 });
 
-test("ConfigWatcher.update() rejects a function as the whole value with the reason", () =>
-  expectRejection(() => config.update(() => fail), "CONFIG_INVALID", "the callback returned a function"));
+test("ConfigWatcher.edit() rejects a function as the whole value with the reason", () =>
+  expectRejection(() => config.edit(() => fail), "CONFIG_INVALID", "the callback returned a function"));
 
 test("an unencodable value's issue has its path as an array of keys", async () => {
   const error = await failureOf(() => new Queue(client, "/queue").put({ ids: [Number.NaN] }));

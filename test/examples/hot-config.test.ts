@@ -16,11 +16,11 @@ test("the hot-config example applies valid updates and ignores an invalid one", 
   ]);
 });
 
-test("update() with the .env codec keeps the values of a file that has comments, indentation and CRLF", async () => {
+test("edit() with the .env codec keeps the values of a file that has comments, indentation and CRLF", async () => {
   const { client } = await ownChroot();
   await client.create("/env", '  # staging\r\nHOST=db\r\n  \r\n\tNOTE="it\'s #1"\r\n');
   await using config = await ConfigWatcher.open(client, "/env", { codec: envCodec });
-  const { value } = await config.update((draft) => ({ ...draft, PORT: "5432" }));
+  const { value } = await config.edit((draft) => ({ ...draft, PORT: "5432" }));
   expect(value).toEqual({ HOST: "db", NOTE: "it's #1", PORT: "5432" });
 });
 

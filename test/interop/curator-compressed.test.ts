@@ -25,7 +25,7 @@ describePeer("Apache Curator", (server) => {
     expect(config.value).toEqual({ poolSize: 4 });
     await a.call("compressed.set", path, '{"poolSize":5}');
     await eventually(() => expect(config.value).toEqual({ poolSize: 5 }));
-    await config.update((draft) => {
+    await config.edit((draft) => {
       (draft as Settings).poolSize++;
     });
     await a.call("sync", path);
@@ -46,8 +46,8 @@ describePeer("Apache Curator", (server) => {
     const value = new SharedValue<{ a: number }>(server.client, `${path}/value`);
     const before = await value.get();
     expect(before.value).toEqual({ a: 1 });
-    expect((await value.update(() => {})).after.version).toBe(before.version);
-    await value.update((draft) => {
+    expect((await value.edit(() => {})).after.version).toBe(before.version);
+    await value.edit((draft) => {
       draft.a = 2;
     });
     await a.call("sync", path);

@@ -47,7 +47,7 @@ describePeer("Apache Curator", (server) => {
     expect(await a.call("value.start", path, "theirs")).toBe("theirs");
     await eventually(() => told.at(-1) === "theirs");
     const seen = await value.get();
-    expect(await value.update((text) => `${text}, ours`)).toMatchObject({
+    expect(await value.edit((text) => `${text}, ours`)).toMatchObject({
       after: { value: "theirs, ours", version: 1 },
     });
     await eventually(async () => (await a.call("value.get", path)) === "theirs, ours");

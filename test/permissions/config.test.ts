@@ -30,7 +30,7 @@ test("ConfigWatcher keeps its last value, becomes stale and warns once while it 
   expect([config.value, config.missing, config.unreadable]).toEqual([{ size: 1 }, false, [at]]);
   await eventually(() => config.ageMs > 0);
   expect(messages).toHaveLength(1);
-  await expect(config.update(() => ({ size: 3 }))).rejects.toMatchObject({ code: "NO_AUTH" });
+  await expect(config.edit(() => ({ size: 3 }))).rejects.toMatchObject({ code: "NO_AUTH" });
   await alice.setAcl(at, openAcl);
   await eventually(() => !config.stale);
   await eventually(() => (config.value as { size: number }).size === 2);

@@ -159,7 +159,7 @@ describe.each(["pause", "suspend"] as const)("in the first tick after %s()", (fa
         readLock: async () => expect(await new ReadWriteLock(client, "/rw").read.tryAcquire()).toBeDefined(),
         semaphore: async () => expect(await new Semaphore(client, "/permits", { limit: 2 }).tryAcquire()).toBeDefined(),
         leader: () => new LeaderLatch(client, "/leader").terms().next(),
-        update: () => config.update((value) => Number(value) + 1),
+        edit: () => config.edit((value) => Number(value) + 1),
         node: () => node.set("new"),
         group: () => new Group(client, "/group").members(),
         register: () => new ServiceRegistry(client).register({ name: "orders", address: "10.0.0.1", port: 80 }),

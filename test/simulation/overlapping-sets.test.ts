@@ -10,7 +10,7 @@ import { runs } from "./support/runs.ts";
 
 interface Writer {
   set(value: number, options?: CallOptions & { readonly version?: number }): Promise<{ readonly version: number }>;
-  update(change: (value: number) => Promise<number>): Promise<unknown>;
+  edit(change: (value: number) => Promise<number>): Promise<unknown>;
 }
 
 /** Validates earlier values more slowly. */
@@ -89,42 +89,42 @@ describe.for<[string, (client: Client) => Promise<Writer>]>([
     }),
   );
 
-  it("follow an earlier update() whose callback is slow", () =>
+  it("follow an earlier edit() whose callback is slow", () =>
     simulate(runs(1), async (world) => {
       const { writer, stored } = await start(world);
-      const slow = writer.update(() => new Promise((resolve) => setTimeout(resolve, 500, 1)));
+      const slow = writer.edit(() => new Promise((resolve) => setTimeout(resolve, 500, 1)));
       await world.run("300ms");
-      await Promise.all([slow, writer.update(async (value) => value + 1), writer.set(7)]);
+      await Promise.all([slow, writer.edit(async (value) => value + 1), writer.set(7)]);
       expect(await stored()).toBe(7);
     }));
 
-  it("overtake an update() whose callback awaits them", () =>
+  it("overtake an edit() whose callback awaits them", () =>
     simulate(runs(1), async (world) => {
       const { writer, stored } = await start(world);
-      const update = writer.update((value) => later.then(() => value + 10));
+      const edit = writer.edit((value) => later.then(() => value + 10));
       const later = writer.set(1);
-      await update;
+      await edit;
       expect(await stored()).toBe(11);
     }));
 
-  it("reject if the callback of an update() makes one on every run", () =>
+  it("reject if the callback of an edit() makes one on every run", () =>
     simulate(runs(1), async (world) => {
       const { writer, stored } = await start(world);
-      const update = writer.update(async (value) => {
-        if (value < 20) await writer.update(async (inner) => inner + 1);
+      const edit = writer.edit(async (value) => {
+        if (value < 20) await writer.edit(async (inner) => inner + 1);
         return value + 10;
       });
-      await expect(update).rejects.toMatchObject({
+      await expect(edit).rejects.toMatchObject({
         code: "INVALID_ARGUMENT",
         message: expect.stringContaining("change the draft"),
       });
       expect(await stored()).toBe(2);
     }));
 
-  it("do not wait for the update() whose callback makes them", () =>
+  it("do not wait for the edit() whose callback makes them", () =>
     simulate(runs(1), async (world) => {
       const { writer, stored } = await start(world);
-      await writer.update(async (value) => {
+      await writer.edit(async (value) => {
         if (value === 0) await Promise.all([writer.set(1), writer.set(2)]);
         return value + 10;
       });

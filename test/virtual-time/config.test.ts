@@ -62,7 +62,7 @@ describe("ConfigWatcher", () => {
     expect([client.session.id, changes]).toEqual([id, [5]]);
   });
 
-  test("keeps updating after session expiry", async () => {
+  test("keeps editing after session expiry", async () => {
     await using config = await open();
     const { id } = client.session;
     await expire(id);
@@ -99,21 +99,21 @@ describe("ConfigWatcher", () => {
     await eventually(() => config.value.n === 3 && !config.missing);
   });
 
-  test("update() waits for a reconnect and is applied once", async () => {
+  test("edit() waits for a reconnect and is applied once", async () => {
     await using config = await open();
     await cut();
-    const updating = config.update((draft) => void draft.n++, { timeoutMs: 30_000 });
+    const editing = config.edit((draft) => void draft.n++, { timeoutMs: 30_000 });
     await put(10);
     routes.mode = "pass";
-    expect((await updating).value).toEqual({ n: 11 });
+    expect((await editing).value).toEqual({ n: 11 });
     expect([await stored(), config.value]).toEqual([{ n: 11 }, { n: 11 }]);
   });
 
-  test("update() with a history is applied once if its response is lost", async () => {
+  test("edit() with a history is applied once if its response is lost", async () => {
     await using config = await open(5);
     for (let round = 1; round <= 3; round++) {
       const drop = routes.dropReply({ op: "multi", path });
-      expect((await config.update((draft) => void draft.n++)).value).toEqual({ n: round });
+      expect((await config.edit((draft) => void draft.n++)).value).toEqual({ n: round });
       await drop.dropped;
     }
     expect([await stored(), (await observer.exists(path))?.version]).toEqual([{ n: 3 }, 3]);
@@ -122,16 +122,16 @@ describe("ConfigWatcher", () => {
 });
 
 describe("configuration during server failures", () => {
-  test("update() loses no change when the leader is killed", async () => {
+  test("edit() loses no change when the leader is killed", async () => {
     await using config = await open();
     const leader = await eventually(() => ensemble.leader());
     let made = 0;
     let unknown = 0;
     let isOver = false;
-    const updating = (async () => {
+    const editing = (async () => {
       while (!isOver) {
         await config
-          .update((draft) => void draft.n++, { timeoutMs: 30_000 })
+          .edit((draft) => void draft.n++, { timeoutMs: 30_000 })
           .then(
             () => made++,
             (error: { readonly outcome?: string }) => {
@@ -146,7 +146,7 @@ describe("configuration during server failures", () => {
     await ensemble.ready();
     await eventually(() => made > before + 20);
     isOver = true;
-    await updating;
+    await editing;
     const { n } = await stored();
     expect(n).toBeGreaterThanOrEqual(made);
     expect(n).toBeLessThanOrEqual(made + unknown);

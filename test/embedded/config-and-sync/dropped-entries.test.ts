@@ -17,10 +17,9 @@ const limits = z.record(z.string(), z.number()).transform((record) => new Map(Ob
 const schema = z
   .object({ size: z.number(), limits, ids: z.array(z.string()) })
   .transform((value) => ({ ...value, index: new Set(value.ids) }));
-type Value = z.output<typeof schema>;
 
 interface Writer {
-  update(change: (draft: Value) => void): Promise<unknown>;
+  edit(change: (draft: z.input<typeof schema>, current: z.output<typeof schema>) => void): Promise<unknown>;
   set(value: never): Promise<unknown>;
 }
 
@@ -37,12 +36,6 @@ test("set() rejects a Map in an item that has moved to the index of an empty one
   await expect(shared.set(rest as never)).rejects.toMatchObject({ issues: [{ path: [0, "limits"] }] });
 });
 
-test("update() rejects a changed entry of a Map that the schema has supplied", async () => {
-  const withDefault = z.object({ limits: limits.prefault({ a: 1 }) });
-  await using config = await ConfigWatcher.open(client, "/default", { schema: withDefault, default: {} });
-  await expect(config.update((draft) => void draft.limits.set("a", 2))).rejects.toThrow("edit()");
-});
-
 describe.for<[string, (path: string) => Promise<Writer>]>([
   ["ConfigWatcher", (path) => ConfigWatcher.open(client, path, { schema })],
   ["ConfigWatcher with a custom codec", (path) => ConfigWatcher.open(client, path, { schema, codec })],
@@ -55,12 +48,10 @@ describe.for<[string, (path: string) => Promise<Writer>]>([
   }
   const dropped = { issues: [{ path: ["limits"], message: expect.stringContaining("without its entries") }] };
 
-  test.for([{}, { a: 1 }])("update() rejects an entry that the callback adds to %o", async (stored) => {
+  test.for([{}, { a: 1 }])("edit() rejects a Map with entries in the place of %o", async (stored) => {
     const { writer, version } = await writerOf(stored);
-    await expect(writer.update((draft) => void draft.limits.set("b", 2))).rejects.toMatchObject({
-      issues: [{ path: ["limits"] }],
-      message: expect.stringContaining("edit()"),
-    });
+    const edit = writer.edit((draft, current) => void (draft.limits = new Map(current.limits).set("b", 2) as never));
+    await expect(edit).rejects.toMatchObject(dropped);
     expect(await version()).toBe(0);
   });
 
@@ -71,18 +62,18 @@ describe.for<[string, (path: string) => Promise<Writer>]>([
     expect(await version()).toBe(0);
   });
 
-  test("update() of another key erases no entries", async () => {
+  test("edit() of another key erases no entries", async () => {
     const { writer, version } = await writerOf({ a: 1 });
-    await writer.update((draft) => void draft.size++);
+    await writer.edit((draft) => void draft.size++);
     expect(await version()).toBe(1);
-    await writer.update((draft) => {
-      expect(draft.limits).toEqual(new Map([["a", 1]]));
+    await writer.edit((_, current) => {
+      expect(current.limits).toEqual(new Map([["a", 1]]));
     });
   });
 
-  test("update() and set() accept an emptied Map and a derived Set", async () => {
+  test("edit() and set() accept an emptied Map and a derived Set", async () => {
     const { writer, version } = await writerOf({ a: 1 });
-    await writer.update((draft) => draft.limits.clear());
+    await writer.edit((draft) => void (draft.limits = new Map() as never));
     await writer.set({ size: 2, limits: {}, ids: [], index: new Set(["a"]) } as never);
     expect(await version()).toBe(2);
   });

@@ -32,7 +32,6 @@ const seconds = z.number().transform((value) => value * 1_000);
 
 interface Writable<Value, Input> {
   edit(change: (draft: Input, current: Value) => void): Promise<unknown>;
-  update(change: (draft: Value) => Value): Promise<unknown>;
   set(value: Input): Promise<unknown>;
 }
 
@@ -136,15 +135,14 @@ describe("compareAndSet() with a schema that strips stored keys", () => {
   });
   const stored = { pool: 1, added: 1, db: { host: "a", added: 2 }, jobs: [{ id: 1, added: 3 }] };
 
-  test.each([1, 2])("keeps those keys, and writes a new version (pool: %i)", async (pool) => {
+  test.each([1, 2])("rejects a value without those keys, and names edit() and set() (pool: %i)", async (pool) => {
     const shared = new SharedValue(client, await store(stored), { schema });
     const seen = await shared.get();
-    const result = await shared.compareAndSet(seen, { ...seen.value, pool });
-    expect(result).toMatchObject({ swapped: true, current: { version: 1 } });
-    expect(await storedAt(shared.path)).toEqual({ ...stored, pool });
+    await expect(shared.compareAndSet(seen, { ...seen.value, pool })).rejects.toThrow(/strips.*edit\(\).*set\(\)/);
+    expect(await storedAt(shared.path)).toEqual(stored);
   });
 
-  test("rejects a value that cannot keep them, and names edit() and set()", async () => {
+  test("rejects a value without them if the schema also converts a key", async () => {
     const shared = new SharedValue(client, await store({ ttl: 5, added: 1 }), { schema: z.object({ ttl: seconds }) });
     await expect(shared.compareAndSet(await shared.get(), { ttl: 6 })).rejects.toThrow(/strips.*edit\(\).*set\(\)/);
     expect(await storedAt(shared.path)).toEqual({ ttl: 5, added: 1 });
@@ -156,7 +154,7 @@ describe("compareAndSet() with a schema that strips stored keys", () => {
     const shared = new SharedValue(client, await store(hosts), { schema: z.object({ primary: host, standby: host }) });
     const seen = await shared.get();
     const swapped = { primary: seen.value.standby, standby: seen.value.primary };
-    await expect(shared.compareAndSet(seen, swapped)).rejects.toThrow(/strips.*primary.*edit\(\)/);
+    await expect(shared.compareAndSet(seen, swapped)).rejects.toThrow(/strips.*edit\(\)/);
     expect(await storedAt(shared.path)).toEqual(hosts);
   });
 
@@ -179,13 +177,13 @@ describe("compareAndSet() with a schema that strips stored keys", () => {
     ["a number that falls back to a string", z.string().catch("a"), 5],
     ["a null that falls back to a number", z.number().catch(3), null],
     ["a string that falls back to a date", z.coerce.date().catch(new Date(0)), "never"],
-  ])("keeps %s", async (_, part, data) => {
+  ])("rejects a value that would overwrite %s", async (_, part, data) => {
     const shared = new SharedValue(client, await store({ part: data, n: 1 }), {
       schema: z.object({ part, n: z.number() }),
     });
     const seen = await shared.get();
-    await shared.compareAndSet(seen, { ...seen.value, n: 2 });
-    expect(await storedAt(shared.path)).toEqual({ part: data, n: 2 });
+    await expect(shared.compareAndSet(seen, { ...seen.value, n: 2 })).rejects.toThrow("edit()");
+    expect(await storedAt(shared.path)).toEqual({ part: data, n: 1 });
   });
 
   test("rejects an instance that the schema has made of an object with such keys", async () => {
@@ -252,12 +250,12 @@ describe.each([undefined, 5])("set() with the version of the default (history: %
   });
 });
 
-test("update() accepts a spread of the draft if the schema changes the type of another key", async () => {
+test("edit() accepts a spread of the draft if the schema changes the type of another key", async () => {
   const schema = z.object({ on: z.boolean(), hosts: z.string().transform((list) => list.split(",")) });
   const path = await store({ on: false, hosts: "a,b" });
   await using config = await ConfigWatcher.open(client, path, { schema });
-  await config.update((draft) => ({ ...draft, on: true }));
-  await new SharedValue(client, path, { schema }).update((draft) => ({ ...draft, on: !draft.on }));
+  await config.edit((draft) => ({ ...draft, on: true }));
+  await new SharedValue(client, path, { schema }).edit((draft) => ({ ...draft, on: !draft.on }));
   expect(await storedAt(path)).toEqual({ on: false, hosts: "a,b" });
 });
 

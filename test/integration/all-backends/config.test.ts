@@ -90,24 +90,22 @@ describe("ConfigWatcher", () => {
     expect([config.value.n, config.stale]).toEqual([0, false]);
   });
 
-  test.each([undefined, 4])("update() through all servers loses no change (history: %s)", async (history) => {
+  test.each([undefined, 4])("edit() through all servers loses no change (history: %s)", async (history) => {
     await observer.create(path, '{"n": 0}');
     const configs = await Promise.all(
       [0, 1, 2].map(async (member) => ConfigWatcher.open(await connectTo(member), path, { schema, history })),
     );
-    const updates = configs.flatMap((config) =>
-      Array.from({ length: 8 }, () => config.update(({ n }) => ({ n: n + 1 }))),
-    );
-    await Promise.all(updates);
+    const edits = configs.flatMap((config) => Array.from({ length: 8 }, () => config.edit(({ n }) => ({ n: n + 1 }))));
+    await Promise.all(edits);
     expect(JSON.parse(await stored())).toEqual({ n: 24 });
     await eventually(() => configs.every(({ value }) => value.n === 24));
     await Promise.all(configs.map((config) => config.close()));
   });
 
-  test("has the written value as soon as update() resolves", async () => {
+  test("has the written value as soon as edit() resolves", async () => {
     await using config = await ConfigWatcher.open(await connectTo(1), `${path}/deep`, { schema, default: { n: 5 } });
     for (let n = 6; n < 26; n++) {
-      const written = await config.update((draft) => ({ n: draft.n + 1 }));
+      const written = await config.edit((draft) => ({ n: draft.n + 1 }));
       expect(config.version).toEqual(written);
       expect(config.value.n).toBe(n);
     }

@@ -38,20 +38,20 @@ beforeEach(async () => {
 const shared = (): SharedValue<Routing>[] =>
   clients.map((client) => new SharedValue<Routing>(client, path, { initial: { zone: "a", n: 0 } }));
 
-test("update() through all servers applies each change once and returns its own result", async () => {
-  const updates = await Promise.all(
+test("edit() through all servers applies each change once and returns its own result", async () => {
+  const edits = await Promise.all(
     shared().map(async (value) => {
       const mine: number[] = [];
       for (let count = 0; count < 10; count++) {
-        const { before, after } = await value.update(({ zone, n }) => ({ zone, n: n + 1 }));
-        expect(after.value.n).toBe(before.value.n + 1);
+        const { before, after } = await value.edit(({ zone, n }) => ({ zone, n: n + 1 }));
+        expect(before).toMatchObject({ value: { n: after.value.n - 1 } });
         mine.push(after.value.n);
       }
       return mine;
     }),
   );
-  for (const mine of updates) expect(mine).toEqual([...mine].sort((a, b) => a - b));
-  expect(updates.flat().sort((a, b) => a - b)).toEqual(Array.from({ length: 60 }, (_, index) => index + 1));
+  for (const mine of edits) expect(mine).toEqual([...mine].sort((a, b) => a - b));
+  expect(edits.flat().sort((a, b) => a - b)).toEqual(Array.from({ length: 60 }, (_, index) => index + 1));
   expect(await seenBy(observer, path)).toMatchObject({ data: '{"zone":"a","n":60}', version: 59, owner: 0n });
 });
 
@@ -100,21 +100,21 @@ test("watch() on every server yields values in order up to the last, and removes
   }
 });
 
-test("get() and update() reject invalid stored data and do not overwrite it", async () => {
+test("get() and edit() reject undecodable stored data and do not overwrite it", async () => {
   await observer.create(path, "{", { parents: true });
   await leaderCaughtUp(members, clients);
   const [value] = shared() as [SharedValue<Routing>];
   expect(await failureOf(value.get())).toMatchObject({ code: "SHARED_VALUE_INVALID", path });
-  expect(await failureOf(value.update((same) => same))).toMatchObject({ code: "SHARED_VALUE_INVALID", path });
+  expect(await failureOf(value.edit((same) => same))).toMatchObject({ code: "SHARED_VALUE_INVALID", path });
   expect(await seenBy(observer, path)).toMatchObject({ data: "{", version: 0 });
 });
 
-test("update() builds on a znode that a client of another server recreated during the callback", async () => {
+test("edit() builds on a znode that a client of another server recreated during the callback", async () => {
   const [client, operator] = clients as [Client, Client];
   const recreated = `${await ownPath(client)}/recreated`;
   const value = new SharedValue<number>(client, recreated);
   await value.set(1);
-  await value.update(async (number) => {
+  await value.edit(async (number) => {
     if (number === 1) await operator.transaction().delete(recreated).create(recreated, "100").commit();
     return number + 1;
   });

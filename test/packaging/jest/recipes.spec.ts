@@ -100,11 +100,11 @@ test.each([
   { codec: "yaml", text: "name: a" },
   { codec: "toml", text: 'name = "a"' },
   { codec: "properties", text: "name = a" },
-] as const)("ConfigWatcher reads and updates $codec", async ({ codec, text }) => {
+] as const)("ConfigWatcher reads and edits $codec", async ({ codec, text }) => {
   await client.create(`/config.${codec}`, text);
   const config = await ConfigWatcher.open(client, `/config.${codec}`, { codec });
   expect(config.value).toEqual({ name: "a" });
-  await config.update(() => ({ name: "b" }));
+  await config.edit(() => ({ name: "b" }));
   expect(config.value).toEqual({ name: "b" });
   await config.close();
 });

@@ -94,7 +94,7 @@ const parts = {
   async "@quorate/config"() {
     await client.create("/config", JSON.stringify({ size: 1 }));
     const config = await ConfigWatcher.open(client, "/config");
-    await config.update(({ size }) => ({ size: size + 1 }));
+    await config.edit(({ size }) => ({ size: size + 1 }));
     assert.deepEqual(config.value, { size: 2 });
     await config[Symbol.asyncDispose]();
   },

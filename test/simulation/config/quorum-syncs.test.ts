@@ -33,7 +33,7 @@ test.for([undefined, 5])("an edit() without a change syncs once beside a busy wr
     await world.run("200ms");
     const sync = vi.spyOn(far, "sync");
 
-    const { value } = await editor.update((draft) => void (draft.on = false), { timeoutMs: 5_000 });
+    const { value } = await editor.edit((draft) => void (draft.on = false), { timeoutMs: 5_000 });
 
     stop.abort();
     await writing;
@@ -49,7 +49,7 @@ test.for([
     const { far } = await twoClients(world);
     const config = await open(far, history);
     const sync = vi.spyOn(far, "sync");
-    await Promise.all(Array.from({ length: 10 }, () => config.update((draft) => void draft.count++)));
+    await Promise.all(Array.from({ length: 10 }, () => config.edit((draft) => void draft.count++)));
     expect([config.value.count, sync.mock.calls.length]).toEqual([10, syncs]);
   }),
 );

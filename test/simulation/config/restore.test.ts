@@ -34,7 +34,7 @@ it.each([
 
     await client.set("/config/app", '"rewritten"');
     await expect(watcher.set("stale", { version: later })).rejects.toMatchObject({ code: "BAD_VERSION" });
-    await watcher.update((value) => `${String(value)}!`);
+    await watcher.edit((value) => `${String(value)}!`);
     expect((await watcher.history()).map(({ value }) => value)).toEqual(["rewritten!", "rewritten"]);
   }),
 );

@@ -68,7 +68,7 @@ function record(seen: Seen, value: number, { version, mzxid }: Seen): string {
   return describe(value, version);
 }
 
-/** The callback of an `update()` or `edit()`. Most leave some values unchanged. */
+/** The callback of an `edit()`. Most leave some values unchanged. */
 function anyChange(): { readonly text: string; readonly apply: (n: number) => number } {
   const value = anyValue();
   return pick([
@@ -114,15 +114,11 @@ async function openConfig(client: Client, seen: Seen, hasHistory: boolean): Prom
     run: (options) => config.set({ n }, { ...options, version }).then(result),
     model: (state) => (state.length === 0 ? ["NO_NODE", state] : writeAt(state, n, version)),
   });
-  const change = (method: "edit" | "update", { text, apply } = anyChange()): Operation => {
-    const callback = (draft: unknown): { n: number } => ({ n: apply(schema.parse(draft).n) });
-    return {
-      text: `${method}(${text})`,
-      run: (options) =>
-        (method === "edit" ? config.edit(callback, options) : config.update(callback, options)).then(result),
-      model: (state) => writeIfChanged(state, apply(valueOf(state))),
-    };
-  };
+  const edit = ({ text, apply } = anyChange()): Operation => ({
+    text: `edit(${text})`,
+    run: (options) => config.edit((draft) => ({ n: apply(schema.parse(draft).n) }), options).then(result),
+    model: (state) => writeIfChanged(state, apply(valueOf(state))),
+  });
   const rollback = (version = Math.max(0, seen.version + pick([-2, -1, 0, 1]))): Operation => ({
     text: `rollback(${version})`,
     run: (options) => config.rollback(version, options).then(result),
@@ -135,7 +131,7 @@ async function openConfig(client: Client, seen: Seen, hasHistory: boolean): Prom
   return {
     // `config.value` is only eventually consistent.
     read: () => quorumGet(client, seen),
-    writes: [set, setAt, () => change("edit"), () => change("update"), ...(hasHistory ? [rollback, rollback] : [])],
+    writes: [set, setAt, edit, edit, ...(hasHistory ? [rollback, rollback] : [])],
   };
 }
 
@@ -198,9 +194,13 @@ function openSharedValue(client: Client, seen: Seen): Operations {
         model: (state) => writeAt(state, n, version),
       }),
       ({ text, apply } = anyChange()) => ({
-        text: `update(${text})`,
+        text: `edit(${text})`,
         run: (options) =>
-          shared.update(apply, options).then(({ before, after }) => `from ${before.value} to ${result(after)}`),
+          shared
+            .edit(apply, options)
+            .then(
+              ({ before, after }) => `from ${before.kind === "value" ? before.value : before.kind} to ${result(after)}`,
+            ),
         model: (state) => {
           const [after, next] = writeIfChanged(state, apply(valueOf(state)));
           return [`from ${valueOf(state)} to ${after}`, next];

@@ -37,11 +37,6 @@ export const configRows: readonly Row[] = [
       },
       { name: "ConfigWatcher.set() after a delete", write: remove, call: setOff },
       { name: "ConfigWatcher.edit() back to the old value", write: turnOn, call: editOff },
-      {
-        name: "ConfigWatcher.update() back to the old value",
-        write: turnOn,
-        call: (b) => b.update(turnOff).then(valueIn),
-      },
       { name: "ConfigWatcher.edit() after a delete", write: remove, call: editOff },
       { name: "ConfigWatcher.edit() of another key", write: turnOn, call: (b) => b.edit(addKey).then(valueIn) },
       {

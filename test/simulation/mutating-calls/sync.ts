@@ -108,12 +108,6 @@ const sharedValue = rowsOf<SharedValue<Flag>, Versions>(
       call: (b, s) => b.set(off, { version: s.latest.version }).then(valueIn),
     },
     {
-      name: "SharedValue.update() back to the old value",
-      write: turnOn,
-      call: (b) =>
-        b.update((draft) => void (draft.on = false)).then(({ before, after }) => [before.value, after.value]),
-    },
-    {
       name: "SharedValue.edit() back to the old value",
       write: turnOn,
       call: (b) => b.edit((draft) => void (draft.on = false)).then(({ before, after }) => [before.value, after.value]),

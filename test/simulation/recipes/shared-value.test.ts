@@ -11,7 +11,7 @@ const names = ["a", "b", "c"];
 
 for (const version of releases) {
   scenario(
-    `SharedValue loses no confirmed update, and all watchers converge, on ZooKeeper ${version}`,
+    `SharedValue loses no confirmed edit, and all watchers converge, on ZooKeeper ${version}`,
     10,
     async (world) => {
       const zookeeper = world.ensemble({ ...quick, version });
@@ -23,15 +23,15 @@ for (const version of releases) {
         world.process(name, async () => {
           const client = await connected(zookeeper);
           const shared = new SharedValue<string[]>(client, "/value", { initial: [] });
-          const update = (): Promise<void> =>
+          const edit = (): Promise<void> =>
             unlessUnknown(async () => {
               const own = `${name}${++updates}`;
-              await shared.update((all) => [...all, own]);
+              await shared.edit((all) => [...all, own]);
               confirmed.add(own);
             });
           const write = async (): Promise<void> => {
-            for (; world.now < storm.until; await pause(1_500)) await update();
-            await update();
+            for (; world.now < storm.until; await pause(1_500)) await edit();
+            await edit();
             done.add(name);
           };
           const follow = async (): Promise<void> => {

@@ -31,12 +31,12 @@ const recipes: Readonly<Record<string, (client: Client) => Promise<Total> | Tota
       for await (const state of shared.watch()) watched = state.kind === "value" ? state.value : 0;
     };
     void watch();
-    return { add: (_, change) => shared.update(change), read: () => watched };
+    return { add: (_, change) => shared.edit(change), read: () => watched };
   },
   async ConfigWatcher(client) {
     const history = Math.random() < 0.5 ? { history: 3 } : {};
     const config = await ConfigWatcher.open(client, path, { default: 0, ...history });
-    return { add: (_, change) => config.update(change), read: () => Number(config.value) };
+    return { add: (_, change) => config.edit(change), read: () => Number(config.value) };
   },
 };
 

@@ -35,16 +35,12 @@ export const configScenarios: readonly Scenario[] = [
         const stores = (text: string) => async () => (await textAt(other, path)) === text;
         const first = await writes((call) => config.set(`${round}`, call), stores(`${round}`));
         await writes(
-          (call) => config.update((text) => `${text}+`, call),
+          (call) => config.edit((text) => `${text}+`, call),
           async () => ((await textAt(other, path)) ?? "").length - 1,
         );
         await reads(
           (call) => config.history(call),
           (versions) => expect(versions.map(({ value }) => value)).toContain(`${round}+`),
-        );
-        await writes(
-          (call) => config.edit((text) => `${text}+`, call),
-          async () => ((await textAt(other, path)) ?? "").length - 2,
         );
         await writes((call) => config.rollback(first, call), stores(`${round}`));
         expect(await writes((call) => restoreConfigVersion(client, path, call))).toBe(true);

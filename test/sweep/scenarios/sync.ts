@@ -138,16 +138,12 @@ export const syncScenarios: readonly Scenario[] = [
           async () => (await stored()) === 100 * round,
         );
         await writes(
-          (call) => mine.update((value) => value + 1, call),
-          async () => (await stored()) - 100 * round,
-        );
-        await writes(
           (call) => mine.edit((value) => value + 1, call),
-          async () => (await stored()) - 100 * round - 1,
+          async () => (await stored()) - 100 * round,
         );
         const seen = await reads(
           (call) => mine.get(call),
-          ({ value }) => expect(value).toBe(100 * round + 2),
+          ({ value }) => expect(value).toBe(100 * round + 1),
         );
         const { swapped } = await writes(
           (call) => mine.compareAndSet(seen, -1, call),

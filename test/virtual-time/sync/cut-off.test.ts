@@ -45,7 +45,7 @@ test("values, counters and barriers never use stale data from a follower that is
   for (const client of cutOff) client.setServers(ensemble.connectString);
 
   await ensemble.partition([follower]);
-  const { after } = await theirs.value.update((text) => `${text}er`);
+  const { after } = await theirs.value.edit((text) => `${text}er`);
   await theirs.counter.increment();
   await theirs.latch.countDown();
   await theirs.barrier.set();

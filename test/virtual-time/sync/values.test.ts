@@ -56,7 +56,7 @@ describe("after a lost response", () => {
     expect(await counter.increment()).toMatchObject({ before: 2n, after: 3n });
   });
 
-  test("set() succeeds, and update() is applied once and reports an unknown outcome", async () => {
+  test("set() succeeds, and edit() is applied once and reports an unknown outcome", async () => {
     const value = new SharedValue<number>(client, path);
     const creating = fixture.routes.dropReply({ op: "create2" });
     expect(await value.set(1)).toMatchObject({ version: 0 });
@@ -65,10 +65,10 @@ describe("after a lost response", () => {
     expect(await value.set(2)).toMatchObject({ version: 1 });
     await setting.dropped;
     const updating = fixture.routes.dropReply({ op: "setData" });
-    expect(await settledResult(value.update((n) => n + 1))).toMatchObject(unknownLoss);
+    expect(await settledResult(value.edit((n) => n + 1))).toMatchObject(unknownLoss);
     await updating.dropped;
     expect((await stored()).toString()).toBe("3");
-    expect(await value.update((n) => n + 1)).toMatchObject({ after: { value: 4, version: 3 } });
+    expect(await value.edit((n) => n + 1)).toMatchObject({ after: { value: 4, version: 3 } });
   });
 
   test("set() reports an unknown outcome if another client has written since", async () => {
@@ -85,7 +85,7 @@ describe("after a lost response", () => {
   });
 });
 
-test("increment(), update() and watch() continue after session expiry", async () => {
+test("increment(), edit() and watch() continue after session expiry", async () => {
   const counter = new AtomicCounter(client, `${path}-count`);
   const value = new SharedValue<number>(client, path, { initial: 0 });
   const { told, end } = collectValues(value);
@@ -94,7 +94,7 @@ test("increment(), update() and watch() continue after session expiry", async ()
   await eventually(() => told.at(-1) === 1);
   const { id } = client.session;
   await fixture.cut("lost");
-  const pending = [counter.increment({ timeoutMs: 60_000 }), value.update((n) => n + 1, { timeoutMs: 60_000 })];
+  const pending = [counter.increment({ timeoutMs: 60_000 }), value.edit((n) => n + 1, { timeoutMs: 60_000 })];
   await new SharedValue<number>(observer, path).set(10);
   fixture.routes.mode = "pass";
   await Promise.all(pending);
@@ -160,7 +160,7 @@ test("a loss of quorum neither drops nor duplicates a change, and watch() contin
       await eventually(() => patient.state !== "connected");
     });
     const endings = await work;
-    await eventually(() => value.update((n) => n + 1), { boundMs: 60_000 });
+    await eventually(() => value.edit((n) => n + 1), { boundMs: 60_000 });
     await eventually(() => told.at(-1) === 2);
     await end();
     await observer.whenConnected({ timeoutMs: 60_000 });

@@ -1,16 +1,16 @@
 import { ConfigTree, ConfigWatcher } from "@quorate/config";
 import { type Case, completesByItself } from "../case.ts";
 
-function updates(history: number | undefined): Case {
+function edits(history: number | undefined): Case {
   return async ({ client, path }) => {
     const config = await ConfigWatcher.open(client, path, { default: 0 as unknown, history });
-    return { call: (signal) => config.update((n) => Number(n) + 1, { signal }), unblock: completesByItself };
+    return { call: (signal) => config.edit((n) => Number(n) + 1, { signal }), unblock: completesByItself };
   };
 }
 
 export const cases: Readonly<Record<string, Case>> = {
-  "config.update()": updates(undefined),
-  "config.update() with history": updates(20),
+  "config.edit()": edits(undefined),
+  "config.edit() with history": edits(20),
   "config.set()": async ({ client, path }) => {
     const config = await ConfigWatcher.open(client, path, { default: 0 as unknown });
     return { call: (signal, index) => config.set(index, { signal }), unblock: completesByItself };

@@ -10,9 +10,9 @@ export const cases: Readonly<Record<string, Case>> = {
     const value = new SharedValue<number>(client, path);
     return { call: (signal, index) => value.set(index, { signal }), unblock: completesByItself };
   },
-  "value.update()": ({ client, path }) => {
+  "value.edit()": ({ client, path }) => {
     const value = new SharedValue<number>(client, path, { initial: 0 });
-    return { call: (signal) => value.update((number) => number + 1, { signal }), unblock: completesByItself };
+    return { call: (signal) => value.edit((number) => number + 1, { signal }), unblock: completesByItself };
   },
   "value.watch()": ({ client, path }) => {
     const value = new SharedValue<number>(client, path, { initial: 0 });

@@ -23,15 +23,15 @@ afterAll(() => client.close());
 describe.each([
   ["ConfigWatcher", "CONFIG_INVALID"],
   ["SharedValue", "SHARED_VALUE_INVALID"],
-])("%s.update()", (recipe, code) => {
-  /** Returns the stored value after the update, or "rejected". Without `stored`, the draft is the default value. */
-  async function updated(stored: unknown, change: (draft: never) => unknown, schema: z.ZodType = z.unknown()) {
-    const path = `/update-${randomUUID()}`;
+])("%s.edit()", (recipe, code) => {
+  /** Returns the stored value after the edit, or "rejected". Without `stored`, the draft is the default value. */
+  async function edited(stored: unknown, change: (draft: never) => unknown, schema: z.ZodType = z.unknown()) {
+    const path = `/edit-${randomUUID()}`;
     await client.create(path, JSON.stringify(stored));
     const initial = stored === undefined ? settings : undefined;
     await using config = await ConfigWatcher.open(client, path, { schema, default: initial });
     const value = recipe === "SharedValue" ? new SharedValue(client, path, { schema, initial }) : config;
-    const [result] = await Promise.allSettled([value.update((draft) => change(draft as never))]);
+    const [result] = await Promise.allSettled([value.edit((draft) => change(draft as never))]);
     const { data, stat } = await client.get(path);
     if (result.status === "fulfilled") return JSON.parse(Buffer.from(data ?? []).toString()) as unknown;
     expect(result.reason).toMatchObject({ code, message: expect.stringContaining("(draft) => { ") });
@@ -54,14 +54,14 @@ describe.each([
     ["delete", (draft) => delete draft.size],
     ["++", (draft) => (draft.size as number)++],
   ])("rejects the result of %s, and writes nothing", async (_, change) => {
-    expect([await updated(settings, change), await updated(undefined, change)]).toEqual(["rejected", "rejected"]);
+    expect([await edited(settings, change), await edited(undefined, change)]).toEqual(["rejected", "rejected"]);
   });
 
   test("rejects the results of push(), shift() and splice() on a stored array", async () => {
-    expect(await updated([1], (draft: number[]) => draft.push(2))).toBe("rejected");
-    expect(await updated([[1], [2]], (draft: number[][]) => draft.shift())).toBe("rejected");
-    expect(await updated([1, 2, 3], (draft: number[]) => draft.splice(0, 1))).toBe("rejected");
-    expect(await updated([1, 1, 2], (draft: number[]) => draft.splice(0, 1))).toBe("rejected");
+    expect(await edited([1], (draft: number[]) => draft.push(2))).toBe("rejected");
+    expect(await edited([[1], [2]], (draft: number[][]) => draft.shift())).toBe("rejected");
+    expect(await edited([1, 2, 3], (draft: number[]) => draft.splice(0, 1))).toBe("rejected");
+    expect(await edited([1, 1, 2], (draft: number[]) => draft.splice(0, 1))).toBe("rejected");
   });
 
   test.each<Case>([
@@ -69,11 +69,11 @@ describe.each([
     ["a copy of the changed draft", (draft) => ({ ...Object.assign(draft, { size: 8 }) })],
     ["an object around the draft", (draft) => ({ old: draft })],
   ])("stores %s", async (_, change) => {
-    expect(await updated(settings, change)).toEqual(change(structuredClone(settings)));
+    expect(await edited(settings, change)).toEqual(change(structuredClone(settings)));
   });
 
   test(`${recipe === "SharedValue" ? "stores" : "rejects"} null for an unchanged value without null`, async () => {
-    expect(await updated(settings, () => null)).toEqual(recipe === "SharedValue" ? null : "rejected");
+    expect(await edited(settings, () => null)).toEqual(recipe === "SharedValue" ? null : "rejected");
   });
 
   test.each<Case>([
@@ -81,19 +81,10 @@ describe.each([
     ["splice() that removes nothing", (draft) => draft.tenants.splice(2)],
     ["a map() that assigns equal values", (draft) => draft.tenants.map((tenant, at) => (tenant.id = at + 1))],
   ])("rejects the result of %s, although the draft is unchanged", async (_, change) => {
-    expect(await updated({ ...settings, size: null }, change)).toBe("rejected");
+    expect(await edited({ ...settings, size: null }, change)).toBe("rejected");
   });
 
   test("replaces a stored scalar with any kind of value", async () => {
-    expect([await updated(1, () => [2]), await updated(null, () => ({ a: 1 }))]).toEqual([[2], { a: 1 }]);
-  });
-
-  test("rejects a change of a value that the schema converts into another kind, and names edit()", async () => {
-    const path = `/update-${randomUUID()}`;
-    await client.create(path, '"a"');
-    const schema: z.ZodType = z.string().transform((text) => text.split(","));
-    await using config = await ConfigWatcher.open(client, path, { schema });
-    const value = recipe === "SharedValue" ? new SharedValue(client, path, { schema }) : config;
-    await expect(value.update(() => "a,b")).rejects.toThrow("edit()");
+    expect([await edited(1, () => [2]), await edited(null, () => ({ a: 1 }))]).toEqual([[2], { a: 1 }]);
   });
 });

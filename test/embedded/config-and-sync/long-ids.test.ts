@@ -4,7 +4,9 @@ import { type Client, connect } from "@quorate/core";
 import { SharedValue } from "@quorate/sync";
 import { afterAll, beforeAll, describe, expect, inject, test } from "vitest";
 import * as z from "zod";
-import type { Change } from "../../../packages/config/test/support/updated.ts";
+
+// oxlint-disable-next-line typescript/no-explicit-any -- the tests mutate documents of any shape
+type Change = (draft: any) => unknown;
 
 // Both ids round to the same number.
 const [first, second, rounded] = ["1234567890123456789", "1234567890123456790", "1234567890123456800"];
@@ -19,43 +21,34 @@ beforeAll(async () => {
 });
 afterAll(() => client.close());
 
-describe.each(["ConfigWatcher", "SharedValue"])("%s.update()", (recipe) => {
-  /** Returns the stored text after the update, without spaces, or "rejected". */
-  async function updated(schema: z.ZodType | undefined, text: string, change: Change): Promise<string> {
-    const path = `/update-${randomUUID()}`;
+describe.each(["ConfigWatcher", "SharedValue"])("%s.edit()", (recipe) => {
+  /** Returns the stored text after the edit, without spaces. */
+  async function edited(schema: z.ZodType | undefined, text: string, change: Change): Promise<string> {
+    const path = `/edit-${randomUUID()}`;
     await client.create(path, text);
     const options = { schema: schema as z.ZodType };
     await using config = await ConfigWatcher.open(client, path, options);
     const value = recipe === "SharedValue" ? new SharedValue(client, path, options) : config;
-    const [result] = await Promise.allSettled([value.update(change)]);
-    const { data, stat } = await client.get(path);
-    if (result.status === "fulfilled") return String(Buffer.from(data ?? [])).replaceAll(" ", "");
-    expect(String(result.reason)).toContain("edit()");
-    expect(stat.version).toBe(0);
-    return "rejected";
+    await value.edit(change);
+    return String(Buffer.from((await client.get(path)).data ?? [])).replaceAll(" ", "");
   }
 
-  test.each<[string, z.ZodType, string, Change]>([
-    ["removing one of two ids that round alike", ids, `[${first},${second}]`, (d) => void d.shift()],
-    ["reordering ids that round alike", ids, `[${first},${second},5]`, (d) => d.toReversed()],
-    ["a changed clone of an item with a rounded id", items, twins, (d) => [{ ...structuredClone(d[1]), n: 3 }]],
-    [
-      "a change of strings to which the schema adds as many as it filters out",
-      z.array(z.string()).transform((all) => ["localhost", ...all.filter((host) => host !== "#b")]),
-      '["a","#b"]',
-      (d) => d.slice(0, 1),
-    ],
-    [
-      "a change of objects to which the schema adds as many as it filters out",
-      z.array(z.object({ h: z.string() })).transform((all) => [{ h: "local" }, ...all.filter(({ h }) => h !== "#b")]),
-      '[{"h":"a"},{"h":"#b"}]',
-      (d) => d.slice(0, 1),
-    ],
-  ])("rejects %s", async (_, schema, text, change) => {
-    expect(await updated(schema, text, change)).toBe("rejected");
-  });
-
   test.each<[string, z.ZodType | undefined, string, Change, string]>([
+    [
+      "the removal of one of two ids that round alike",
+      ids,
+      `[${first},${second}]`,
+      (d) => void d.shift(),
+      `[${second}]`,
+    ],
+    ["reversed ids that round alike", ids, `[${first},${second},5]`, (d) => d.toReversed(), `[5,${second},${first}]`],
+    [
+      "a changed clone of an item with a rounded id",
+      items,
+      twins,
+      (d) => [{ ...structuredClone(d[1]), n: 3 }],
+      `[{"id":${second},"n":3}]`,
+    ],
     ["a large number", undefined, '{"at": 1}', (d) => void (d.at = 1.7e18), '{"at":1700000000000000000}'],
     [
       "a large number in a list with a long id",
@@ -77,6 +70,6 @@ describe.each(["ConfigWatcher", "SharedValue"])("%s.update()", (recipe) => {
       twins.replace(":2}", ":3}"),
     ],
   ])("writes %s", async (_, schema, text, change, expected) => {
-    expect(await updated(schema, text, change)).toBe(expected);
+    expect(await edited(schema, text, change)).toBe(expected);
   });
 });
