@@ -33,21 +33,21 @@ test("a mass abort of increments does constant work for each call and writes not
   expect(await client.exists(counter.path)).toBeUndefined();
 });
 
-test("concurrent update() calls of one SharedValue take a linear number of attempts", async ({ zookeeper }) => {
+test("concurrent edit() calls of one SharedValue take a linear number of attempts", async ({ zookeeper }) => {
   await using client = await zookeeper.connect();
-  const value = new SharedValue<number>(client, "/many-updates", { initial: 0 });
+  const value = new SharedValue<number>(client, "/many-edits", { initial: 0 });
   const increment = vi.fn((number: number) => number + 1);
-  await Promise.all(Array.from({ length: 500 }, () => value.update(increment)));
+  await Promise.all(Array.from({ length: 500 }, () => value.edit(increment)));
   expect((await value.get()).value).toBe(500);
   expect(increment.mock.calls.length).toBeLessThan(1.5 * 500);
 });
 
-test("a retry of update() that waits for another retry of the same SharedValue finishes", async ({ zookeeper }) => {
+test("a retry of edit() that waits for another retry of the same SharedValue finishes", async ({ zookeeper }) => {
   await using client = await zookeeper.connect();
-  const value = new SharedValue<number>(client, "/nested-updates", { initial: 0 });
+  const value = new SharedValue<number>(client, "/nested-edits", { initial: 0 });
   let attempts = 0;
-  await value.update(async (number) => {
-    if (++attempts <= 2) await Promise.all([1, 2].map(() => value.update((inner) => inner + 1)));
+  await value.edit(async (number) => {
+    if (++attempts <= 2) await Promise.all([1, 2].map(() => value.edit((inner) => inner + 1)));
     return number + 100;
   });
   expect((await value.get()).value).toBe(104);

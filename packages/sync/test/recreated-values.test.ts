@@ -31,27 +31,27 @@ function beforeNextSet(client: Client, happen: () => Promise<unknown> | void): v
 }
 
 describe("a SharedValue whose znode is recreated with the same version", () => {
-  test("update() runs its slow callback again with the new value", async ({ zookeeper }) => {
+  test("edit() runs its slow callback again with the new value", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     await using operator = await zookeeper.connect();
     await client.create(path, "1");
-    const update = await new SharedValue<number>(client, path).update(async (number) => {
+    const result = await new SharedValue<number>(client, path).edit(async (number) => {
       if (number === 1) await recreate(operator, "100");
       return number + 1;
     });
-    expect([update.before.value, await stored(client)]).toEqual([100, "101"]);
+    expect([result.before.value, await stored(client)]).toEqual([100, "101"]);
   });
 
-  test("update() checks the znode again only after a callback that waited or blocked", async ({ zookeeper }) => {
+  test("edit() checks the znode again only after a callback that waited or blocked", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     await client.create(path, "1");
     vi.useFakeTimers({ toFake: ["performance"] });
     onTestFinished(() => void vi.useRealTimers());
     const exists = vi.spyOn(client, "exists");
     const value = new SharedValue<number>(client, path);
-    await value.update((number) => number + 1);
+    await value.edit((number) => number + 1);
     expect(exists).toHaveBeenCalledTimes(0);
-    await value.update((number) => {
+    await value.edit((number) => {
       vi.advanceTimersByTime(100);
       return number + 1;
     });
@@ -85,23 +85,23 @@ describe("a SharedValue whose znode is recreated with the same version", () => {
     expect([error, await stored(client)]).toMatchObject([{ code: "BAD_VERSION" }, "100"]);
   });
 
-  test("update() reports an unknown outcome if the znode is recreated while the write is in flight", async ({
+  test("edit() reports an unknown outcome if the znode is recreated while the write is in flight", async ({
     zookeeper,
   }) => {
     await using client = await zookeeper.connect();
     await client.create(path, "1");
     beforeNextSet(client, () => recreate(client, "100"));
-    const error = await failureOf(new SharedValue<number>(client, path).update((number) => number + 1));
+    const error = await failureOf(new SharedValue<number>(client, path).edit((number) => number + 1));
     expect(error).toMatchObject({ code: "ZNODE_REPLACED", outcome: "unknown", retryable: false, path });
   });
 
-  test("update() does not retry a lost write on the new znode", async ({ zookeeper }) => {
+  test("edit() does not retry a lost write on the new znode", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     await using operator = await zookeeper.connect();
     await client.create(path, "1");
     const lost = zookeeper.server?.failNext({ when: "before", op: "setData" });
     const recreated = lost?.settled.then(() => recreate(operator, "100"));
-    const error = await failureOf(new SharedValue<number>(client, path).update((number) => number + 1));
+    const error = await failureOf(new SharedValue<number>(client, path).edit((number) => number + 1));
     await recreated;
     expect([error, await stored(client)]).toMatchObject([{ outcome: "unknown" }, "100"]);
   });
@@ -128,14 +128,14 @@ describe("a SharedValue whose znode is recreated with the same version", () => {
 });
 
 describe("a SharedValue whose znode is restored from a snapshot", () => {
-  test("update() does not replace another write that has the same version", async ({ zookeeper }) => {
+  test("edit() does not replace another write that has the same version", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const { server } = zookeeper;
     if (server === undefined) return;
     await client.create(path, "1");
     const snapshot = server.snapshot();
     await client.set(path, "2");
-    await new SharedValue<number>(client, path).update(async (number) => {
+    await new SharedValue<number>(client, path).edit(async (number) => {
       if (number === 2) {
         server.load(snapshot);
         await client.set(path, "100");

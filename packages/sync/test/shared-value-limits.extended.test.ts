@@ -20,7 +20,7 @@ test.for([
   await client.set(value.path, data);
   expect((await states.next()).value).toMatchObject({ kind: "invalid", error: { code: "SHARED_VALUE_INVALID" } });
   expect(await failureOf(value.get())).toMatchObject({ code: "SHARED_VALUE_INVALID" });
-  expect(await failureOf(value.update(() => 2))).toMatchObject({ code: "SHARED_VALUE_INVALID" });
+  expect(await failureOf(value.edit(() => 2))).toMatchObject({ code: "SHARED_VALUE_INVALID" });
   await value.set(3);
   expect((await states.next()).value).toMatchObject({ value: 3 });
   await states.return?.();

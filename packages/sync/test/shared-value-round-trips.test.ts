@@ -9,7 +9,6 @@ type Call = (value: SharedValue<number>) => Promise<unknown>;
 test.for<[string, number, Call]>([
   ["get()", 1, (value) => value.get()],
   ["set()", 2, (value) => value.set(2)],
-  ["update()", 2, (value) => value.update((count) => count + 1)],
   ["edit()", 2, (value) => value.edit((count) => count + 1)],
 ])("the round trips of SharedValue.%s are %i", async ([, expected, call]) => {
   await using server = await EmbeddedServer.start();

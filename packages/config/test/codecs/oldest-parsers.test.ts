@@ -1,7 +1,7 @@
 import { expect, test, vi } from "vitest";
 import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import { ConfigWatcher } from "../../src/index.ts";
-import { updated } from "../support/updated.ts";
+import { edited } from "../support/edited.ts";
 
 // This file runs as an application with the oldest `yaml` in the peer range, and the oldest `smol-toml` that can write.
 vi.mock("yaml", () => import("yaml-oldest"));
@@ -13,7 +13,7 @@ test.each([
   ["a merge key", "  <<: *a\n"],
   ["several merge keys", "  <<: *a\n  <<: *b\n"],
 ])("edit() changes a value next to %s with the oldest yaml", async (_, merges) => {
-  const text = await updated("yaml", `${anchors}c:\n${merges}  z: 1\n`, (d) => void (d.c.z = 2), undefined, "edit");
+  const text = await edited("yaml", `${anchors}c:\n${merges}  z: 1\n`, (d) => void (d.c.z = 2));
   expect(text).toBe(`${anchors}c:\n${merges}  z: 2\n`);
 });
 

@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import * as z from "zod";
 import { failureOf, loggedText } from "../../../../test/support/failures.ts";
 import type { Documents } from "../support/documents.ts";
-import { type Change, updated, updatedBytes } from "../support/updated.ts";
+import { type Change, edited, editedBytes } from "../support/edited.ts";
 
 /** The case's name, the document, the change, and the expected document. */
 type Case = readonly [about: string, before: string, change: Change, after: string];
@@ -191,13 +191,13 @@ const cases: Readonly<Record<Documents, readonly Case[]>> = {
   ],
 };
 
-describe.each(Object.keys(cases) as Documents[])("update() preserves the rest of a %s document:", (codec) => {
+describe.each(Object.keys(cases) as Documents[])("edit() preserves the rest of a %s document:", (codec) => {
   test.each(cases[codec])("%s", async (_, before, change, after) => {
-    expect(await updated(codec, before, change)).toBe(after);
+    expect(await edited(codec, before, change)).toBe(after);
   });
 
   test("writes nothing if the callback changes nothing", async () => {
-    for (const [, before] of cases[codec]) expect(await updated(codec, before, () => {})).toBeUndefined();
+    for (const [, before] of cases[codec]) expect(await edited(codec, before, () => {})).toBeUndefined();
   });
 });
 
@@ -238,16 +238,16 @@ test.each<[about: string, Documents, before: string, Change, location: string]>(
   ],
   ["an object", "properties", "a=1\n", (d) => void (d.a = { b: 1 }), "a"],
 ])(
-  "update() rejects an edit that it cannot make in place, and names the key: %s",
+  "edit() rejects an edit that it cannot make in place, and names the key: %s",
   async (_, codec, before, change, location) => {
-    const error = await failureOf(() => updated(codec, before, change));
+    const error = await failureOf(() => edited(codec, before, change));
     expect(error).toMatchObject({ code: "CONFIG_INVALID", reason: "unencodable" });
     expect((error as unknown as { issues: { path: PropertyKey[] }[] }).issues[0]?.path.join(".")).toBe(location);
     expect(loggedText(error)).not.toContain("900719925474099");
   },
 );
 
-describe("update() with a schema that transforms the document", () => {
+describe("edit() with a schema that transforms the document", () => {
   const schema = z.object({
     timeout: z.string().transform((text) => Number.parseInt(text, 10)),
     n: z.number(),
@@ -256,30 +256,26 @@ describe("update() with a schema that transforms the document", () => {
   const document = '{"timeout": "30s", "n": 1.0, "unknown": 1.10}';
 
   test("keeps the stored form of unchanged values", async () => {
-    const result = await updated("json", document, (d) => void (d.n = 2), schema);
+    const result = await edited("json", document, (d) => void (d.n = 2), schema);
     expect(result).toBe('{"timeout": "30s", "n": 2, "unknown": 1.10}');
   });
 
-  test("writes a schema default once it is changed", async () => {
-    const result = await updated("json", document, (d) => void d.flags.push("x"), schema);
+  test("writes a schema default that the callback copies from current", async () => {
+    const result = await edited("json", document, (d, current) => void (d.flags = [...current.flags, "x"]), schema);
     expect(result).toBe('{"timeout": "30s", "n": 1.0, "unknown": 1.10, "flags": ["x"]}');
   });
 
-  test.each(["5s", 5])("rejects %j for a key that the schema converts, and names edit()", async (timeout) => {
-    await expect(updated("json", document, (d) => ({ ...d, timeout }), schema)).rejects.toThrow("edit()");
-  });
-
-  test("rejects a change that the former name of its key would shadow", async () => {
-    const renaming = z
-      .object({ pool_size: z.number().optional(), poolSize: z.number().optional() })
-      .transform(({ pool_size, poolSize }) => ({ poolSize: pool_size ?? poolSize }));
-    await expect(updated("json", '{"pool_size": 4}', resize, renaming)).rejects.toThrow("edit()");
+  test("writes the stored form of a converted key, and rejects its parsed form", async () => {
+    const result = await edited("json", document, (d) => ({ ...d, timeout: "5s" }), schema);
+    expect(result).toBe(document.replace("30s", "5s"));
+    const editing = edited("json", document, (d) => ({ ...d, timeout: 5 }), schema);
+    await expect(editing).rejects.toMatchObject({ reason: "schema", issues: [{ path: ["timeout"] }] });
   });
 });
 
-test("update() keeps a UTF-16 document in UTF-16", async () => {
+test("edit() keeps a UTF-16 document in UTF-16", async () => {
   const text = '\uFEFF{"ü": 1.0, "poolSize": 4}';
   const changed = Buffer.from(text.replace("4", "5"), "utf16le");
-  expect(await updatedBytes("json", Buffer.from(text, "utf16le"), resize)).toEqual(changed);
-  expect(await updatedBytes("json", Buffer.from(text, "utf16le").swap16(), resize)).toEqual(changed.swap16());
+  expect(await editedBytes("json", Buffer.from(text, "utf16le"), resize)).toEqual(changed);
+  expect(await editedBytes("json", Buffer.from(text, "utf16le").swap16(), resize)).toEqual(changed.swap16());
 });

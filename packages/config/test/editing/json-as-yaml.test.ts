@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
-import { updated } from "../support/updated.ts";
+import { edited } from "../support/edited.ts";
 
-describe.each(["edit", "update"] as const)("%s() with the YAML codec", (op) => {
-  const store = (text: string, value: unknown) => updated("yaml", text, () => value, undefined, op);
+describe("edit() with the YAML codec", () => {
+  const store = (text: string, value: unknown) => edited("yaml", text, () => value);
 
   test.each([
     ['{"size":8}', '{"size":8,"retries":3}', { size: 8, retries: 3 }],

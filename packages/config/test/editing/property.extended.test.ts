@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { Seeded } from "../../../../test/faults/support/seeded.ts";
 import { loadCodec } from "../../src/codecs.ts";
 import { type Documents, drawDocument } from "../support/documents.ts";
-import { updated } from "../support/updated.ts";
+import { edited } from "../support/edited.ts";
 
 /** Set QUORATE_SEED=n to run a single seed. */
 const seeds =
@@ -48,7 +48,7 @@ function entriesIn(value: unknown, into = new Map<string, unknown>()): Map<strin
 }
 
 describe.each<Documents>(["json", "yaml", "toml", "properties"])(
-  "update() with random changes to a random %s document",
+  "edit() with random changes to a random %s document",
   (format) => {
     test("writes the requested value and preserves all other lines", async () => {
       const { decode } = await loadCodec(format, { op: "open", path: "/a" });
@@ -57,7 +57,7 @@ describe.each<Documents>(["json", "yaml", "toml", "properties"])(
         const { text, lines } = drawDocument(random, format);
         const before = entriesIn(await decode(Buffer.from(text)));
         let wanted: unknown;
-        const changed = await updated(format, text, (draft: Container) => {
+        const changed = await edited(format, text, (draft: Container) => {
           for (let i = 0; i < random.between(1, 4); i++) change(random, draft, format, `n${i}`);
           wanted = draft;
         }).catch((error: unknown) => {
@@ -81,14 +81,14 @@ describe.each<Documents>(["json", "yaml", "toml", "properties"])(
   },
 );
 
-describe("update() with the YAML codec and several rounds of random changes", () => {
+describe("edit() with the YAML codec and several rounds of random changes", () => {
   /** Yields the text after each round. The second round empties the document, so that the third fills it again. */
   async function* textsAfterEdits(random: Seeded, original: string): AsyncGenerator<string> {
     const { decode } = await loadCodec("yaml", { op: "open", path: "/a" });
     let text = original;
     for (let round = 0; round < 4; round++) {
       let wanted: unknown;
-      const changed = await updated("yaml", text, (draft: Container) => {
+      const changed = await edited("yaml", text, (draft: Container) => {
         for (let i = 0; i < 3; i++) change(random, draft, "yaml", `n${i}`);
         wanted = round === 1 ? {} : draft;
         return wanted;

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { codecNamed } from "../../src/codecs.ts";
-import { type Change, updated } from "../support/updated.ts";
+import { type Change, edited } from "../support/edited.ts";
 
 const rename: Change = (d) => {
   d.b = d.a;
@@ -19,9 +19,8 @@ const deleteAndAssign =
     Object.assign(d.to, entries);
   };
 
-describe.each(["edit", "update"] as const)("%s()", (op) => {
-  const run = (text: string, change: Change, codec: "yaml" | "toml" = "yaml") =>
-    updated(codec, text, change, undefined, op);
+describe("edit()", () => {
+  const run = (text: string, change: Change, codec: "yaml" | "toml" = "yaml") => edited(codec, text, change);
 
   test.each<[string, string, Change, string]>([
     ["a switch unquoted in place of one", "a: on\nb: [Yes]\n", () => ({ a: "off", b: ["No"] }), "a: off\nb: [No]\n"],

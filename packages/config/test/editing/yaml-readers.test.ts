@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { parse } from "yaml";
 import * as z from "zod";
-import { edited } from "../support/updated.ts";
+import { edited } from "../support/edited.ts";
 import { randomYamlEdit } from "../support/yaml-edits.ts";
 
 const customTags = [{ tag: "!env", resolve: (name: string) => `the variable ${name}` }];

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { parse } from "yaml";
-import { type Change, updated } from "../support/updated.ts";
+import { type Change, edited } from "../support/edited.ts";
 
 const reverse: Change = (d) => void (d.l = d.l.toReversed());
 const shift: Change = (d) => void d.l.shift();
@@ -16,8 +16,8 @@ const items = [
   "- 9007199254740993\n",
 ];
 
-describe.each(["edit", "update"] as const)("%s() of YAML", (op) => {
-  const run = (text: string, change: Change) => updated("yaml", text, change, undefined, op);
+describe("edit() of YAML", () => {
+  const run = (text: string, change: Change) => edited("yaml", text, change);
 
   test.each<[string, (text: string) => string]>([
     ["no indentation", (text) => text],

@@ -38,7 +38,7 @@ test.each(["exists", "is deleted"])("no write copies an ACL with hidden digests 
   if (state === "is deleted") await writer.delete("/config");
   await using config = await ConfigWatcher.open(writer, "/config", options);
   await expect(config.set(3)).rejects.toMatchObject(rejection);
-  await expect(config.update(() => 3)).rejects.toMatchObject(rejection);
+  await expect(config.edit(() => 3)).rejects.toMatchObject(rejection);
   await expect(config.rollback(0)).rejects.toMatchObject(rejection);
   expect(await config.history()).toMatchObject([{ value: 2 }, { value: 1 }]);
 });

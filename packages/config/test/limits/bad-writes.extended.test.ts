@@ -97,11 +97,11 @@ describe("a reader with a heap of 256 MB", { timeout: 240_000 }, () => {
     }
   });
 
-  test("rejects update() of a document that is too large to edit in place", async () => {
+  test("rejects edit() of a document that is too large to edit in place", async () => {
     const process = await reader("node", "json", "{}");
     await client.set(path, gzipSync(json["empty objects"](500_000)));
     await process.next();
-    process.update();
+    process.edit();
     expect(await process.next()).toMatch(
       /^rejected: .*cannot edit the document in place; replace it with set\(\).*decoded size limit/,
     );
@@ -132,13 +132,13 @@ test.each([
   await eventually(() => expect(tree.value).toEqual({ ok: 2 }));
 });
 
-test("set() and update() reject a value beyond the limits before they write", async () => {
+test("set() and edit() reject a value beyond the limits before they write", async () => {
   await client.create(path, "{}");
   await using config = await ConfigWatcher.open(client, path);
   const deep: unknown = JSON.parse(json.levels(5_000));
   const error = { code: "CONFIG_INVALID", message: expect.stringContaining(depth) };
   await expect(config.set(deep)).rejects.toMatchObject(error);
-  await expect(config.update(() => deep)).rejects.toMatchObject(error);
+  await expect(config.edit(() => deep)).rejects.toMatchObject(error);
   expect((await client.exists(path))?.version).toBe(0);
 });
 

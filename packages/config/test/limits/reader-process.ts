@@ -6,7 +6,7 @@ import { bundled } from "../../../../test/support/process/bundled.ts";
 export interface ReaderProcess {
   /** The next line of output, or `died` if the process has ended. */
   next(): Promise<string>;
-  update(): void;
+  edit(): void;
 }
 
 /** Starts `reader.ts` with a heap of 256 MB, and waits for its first value. */
@@ -20,5 +20,5 @@ export async function startReader(...args: readonly string[]): Promise<ReaderPro
   const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
   const next = async (): Promise<string> => ((await lines.next()).value as string | undefined) ?? "died";
   await next();
-  return { next, update: () => void child.stdin.write("\n") };
+  return { next, edit: () => void child.stdin.write("\n") };
 }

@@ -1,6 +1,6 @@
 /**
  * A process with a small heap that watches a configuration. Arguments: connect string, `node` or `tree`, codec, path,
- * snapshot file. It prints a line for each version, and updates the value when it reads a line from stdin.
+ * snapshot file. It prints a line for each version, and edits the value when it reads a line from stdin.
  */
 import { createInterface } from "node:readline";
 import { connect } from "@quorate/core";
@@ -20,7 +20,7 @@ else {
   config.on("invalid", onInvalid);
   createInterface({ input: process.stdin }).on("line", () => {
     config
-      .update((draft) => void Object.assign(draft as object, { updated: "yes" }))
+      .edit((draft) => void Object.assign(draft as object, { edited: "yes" }))
       .catch((error: Error) => console.log(`rejected: ${error.message}`));
   });
 }

@@ -1,4 +1,4 @@
-import type { Change } from "./updated.ts";
+import type { Change } from "./edited.ts";
 
 /** No two of these decode to the same value, so the origin of a moved one is certain. */
 const scalars = [

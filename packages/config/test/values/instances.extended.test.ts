@@ -6,7 +6,7 @@ import * as z from "zod";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import { ConfigTree, ConfigWatcher } from "../../src/index.ts";
-import { type Change, updated } from "../support/updated.ts";
+import { edited } from "../support/edited.ts";
 
 const { Range } = createRequire(import.meta.url)("semver") as { Range: new (text: string) => object };
 
@@ -89,25 +89,24 @@ describe.each<[string, Parse]>([
     expect(await reportedKeys(schemaOf(parse))).toEqual(["limit", "item"]);
   });
 
-  test("update() of another key preserves the stored text", async () => {
+  test("edit() of another key preserves the stored text", async () => {
     const { config, stored } = await watcherOf(schemaOf(parse));
-    await config.update((draft) => void draft.limit++);
-    await config.update((draft) => {
-      use(draft.item);
+    await config.edit((draft) => void draft.limit++);
+    use(config.value.item);
+    await config.edit((draft, current) => {
+      use(current.item);
       draft.limit++;
     });
-    use(config.value.item);
-    await config.update(({ limit }) => ({ ...config.value, limit: limit + 1 }) as never);
-    expect(await stored()).toEqual({ limit: 4, item: "1" });
+    expect(await stored()).toEqual({ limit: 3, item: "1" });
   });
 });
 
-test.each([Range, Lazy, Private])("update() and a tree call no getter of %o", async (Class) => {
+test.each([Range, Lazy, Private])("edit() and a tree call no getter of %o", async (Class) => {
   const getter = vi.spyOn(Class.prototype as { range: string }, "range", "get");
   onTestFinished(() => getter.mockRestore());
   const schema = schemaOf((text) => new Class(text));
   await reportedKeys(schema, () => {});
-  await (await watcherOf(schema)).config.update((draft) => void draft.limit++);
+  await (await watcherOf(schema)).config.edit((draft) => void draft.limit++);
   expect(getter).not.toHaveBeenCalled();
 });
 
@@ -126,35 +125,11 @@ test.each([Range, Private])("a tree reports a change of %o that the schema deriv
   expect((await reportedKeys(schema))[0]).toBe("item");
 });
 
-test.each([Range, Private, PartlyPrivate])(
-  "update() rejects a new %o, which has no toJSON(), and moves the stored text of an old one",
-  async (Class) => {
-    const { config, stored } = await watcherOf(z.array(z.string().transform((text) => new Class(text))), ["1", "2"]);
-    const invalid = { code: "CONFIG_INVALID" };
-    await expect(config.update((draft) => void (draft[0] = new Class("3")))).rejects.toMatchObject(invalid);
-    await config.update((draft) => draft.toReversed() as never);
-    expect(await stored()).toEqual(["2", "1"]);
-  },
-);
-
-test("update() rejects a field that the callback adds to an instance, even if toString() omits it", async () => {
-  class Endpoint {
-    port: number | undefined;
-    toString(): string {
-      return "endpoint";
-    }
-  }
-  const endpoint = z.object({ port: z.number().optional() }).transform((data) => Object.assign(new Endpoint(), data));
-  const schema = z.object({ endpoint, range: z.string().transform((text) => new Range(text)) });
-  const { config, stored } = await watcherOf(schema, { endpoint: {}, range: "1" });
-  await expect(config.update((draft) => void (draft.endpoint.port = 80))).rejects.toThrow("edit()");
-  expect(await stored()).toEqual({ endpoint: {}, range: "1" });
-});
-
-test("update() removes the right item from a list of instances with the same toJSON()", async () => {
-  const { config, stored } = await watcherOf(z.array(z.string().transform((text) => new Redacted(text))), ["1", "2"]);
-  await config.update((draft) => void draft.shift());
-  expect(await stored()).toEqual(["2"]);
+test.each([Range, Private, PartlyPrivate])("edit() rejects a %o in the place of its stored string", async (Class) => {
+  const { config, stored } = await watcherOf(z.array(z.string().transform((text) => new Class(text))), ["1", "2"]);
+  const editing = config.edit((draft) => void (draft[0] = new Class("3") as never));
+  await expect(editing).rejects.toMatchObject({ code: "CONFIG_INVALID" });
+  expect(await stored()).toEqual(["1", "2"]);
 });
 
 test("a tree reports a rotated KeyObject under a key that the schema renames", async () => {
@@ -220,39 +195,11 @@ describe.each<[string, Parse]>([
     expect(onChange).not.toHaveBeenCalled();
   });
 
-  const pair = z.object({ a: item, b: item });
-  const schema = z.object({
-    limit: z.number(),
-    pair,
-    list: z.array(item),
-    map: pair.transform((both) => new Map(Object.entries(both))),
-    renamed: pair.transform(({ a, b }) => ({ x: a, y: b })),
-    outer: pair.transform((both) => Object.assign(new Login(), both)),
-  });
-  const both = { a: "1", b: "2" };
-  const text = JSON.stringify({ limit: 0, pair: both, list: ["1", "2"], map: both, renamed: both, outer: both });
-
-  test.each<[string, Change]>([
-    ["assigned", (draft) => void (draft.pair.a = parse("3"))],
-    ["assigned in a map", (draft) => void draft.map.set("a", parse("3"))],
-    ["assigned in another instance", (draft) => void (draft.outer.a = parse("3"))],
-    ["assigned to a renamed key", (draft) => void (draft.renamed.x = parse("3"))],
-    ["swapped between renamed keys", (draft) => void (draft.renamed = { x: draft.renamed.y, y: draft.renamed.x })],
-  ])("update() rejects an instance that it cannot store and that was %s", async (__, change) => {
-    await expect(updated("json", text, change, schema)).rejects.toMatchObject({ code: "CONFIG_INVALID" });
-  });
-
-  test("update() moves the stored text with an instance", async () => {
-    const moved = await updated("json", text, (draft) => void (draft.pair.a = draft.pair.b), schema);
-    expect(moved).toBe(text.replace('"a":"1"', '"a":"2"'));
-    const swapped = await updated("json", text, (draft) => void (draft.list = draft.list.toReversed()), schema);
-    expect(swapped).toBe(text.replace('["1","2"]', '["2","1"]'));
-  });
-
-  test("update() preserves the instances that the callback leaves alone", async () => {
-    expect(await updated("json", text, () => {}, schema)).toBeUndefined();
-    expect(await updated("json", text, (draft) => void draft.limit++, schema)).toBe(text.replace("0", "1"));
-    expect(await updated("json", text, (draft) => void draft.list.shift(), schema)).toBe(text.replace('["1",', "["));
+  test("edit() moves and keeps the stored strings of instances", async () => {
+    const [text, schema] = ['["1","2"]', z.array(item)];
+    expect(await edited("json", text, () => {}, schema)).toBeUndefined();
+    expect(await edited("json", text, (draft) => draft.toReversed(), schema)).toBe('["2","1"]');
+    expect(await edited("json", text, (draft) => void draft.shift(), schema)).toBe('["2"]');
   });
 });
 
@@ -275,11 +222,6 @@ test("a tree reports a codec's instance only if its znode changes", async () => 
   expect(paths).toEqual([["b"]]);
 });
 
-test("update() rejects a new instance, even if it looks like the one that it replaces", async () => {
-  const schema = z.array(z.string().transform((text) => new Lazy(text)));
-  await expect(updated("json", '["1"]', () => [new Lazy("1")], schema)).rejects.toThrow("edit()");
-});
-
 test("a tree reports a nested instance without stored data, if the schema masks its source", async () => {
   const client = await (await zookeeperForTest()).open();
   await client.create("/app", '{"db": {"port": 1}, "password": "1"}');
@@ -292,17 +234,4 @@ test("a tree reports a nested instance without stored data, if the schema masks 
   const { mzxid } = await client.set("/app", '{"db": {"port": 1}, "password": "2"}');
   await eventually(() => tree.version.mzxid === mzxid);
   expect(paths).toEqual([["db", "login"]]);
-});
-
-test("update() rejects the stored form in place of an instance", async () => {
-  const schema = z.object({ list: z.array(z.string().transform((text) => new Compiled(text))) });
-  const change: Change = (draft) => void (draft.list[0] = "3");
-  await expect(updated("json", '{"list":["1","2"]}', change, schema)).rejects.toThrow("edit()");
-});
-
-test("update() rejects a shorter list of new redacted instances, and does not recommend set()", async () => {
-  const schema = z.array(z.string().transform((text) => new Redacted(text)));
-  await expect(updated("json", '["1","2"]', () => [new Redacted("1")], schema)).rejects.toThrow(
-    /change the stored form with edit\(\): .*is an instance/,
-  );
 });

@@ -2,138 +2,116 @@ import { describe, expect, test } from "vitest";
 import * as z from "zod";
 import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import { ConfigWatcher } from "../../src/index.ts";
+import { type Change, edited, storedAfter } from "../support/edited.ts";
 import { Secret } from "../support/secret.ts";
-import { type Change, updated } from "../support/updated.ts";
 
-type Item = Record<string, unknown>;
 const secret = z.string().transform((text) => new Secret(text));
-const namesEdit = { code: "CONFIG_INVALID", message: expect.stringContaining("edit()") };
+const resolved = z.string().transform((text) => text.replace("PASSWORD", "hunter2"));
 
-async function after(schema: z.ZodType, stored: unknown, change: Change): Promise<unknown> {
-  const text = JSON.stringify(stored);
-  return JSON.parse((await updated("json", text, change, schema)) ?? text);
-}
+describe("edit() with a schema that resolves a password", () => {
+  const primary = "pg://app:PASSWORD@db1/orders";
+  const replica = "pg://app:PASSWORD@db2/orders";
 
-describe("update() of a list whose schema strips a token", () => {
-  const schema = z.array(z.object({ url: z.string(), name: z.string() }));
-  const tenant = (name: string): Item => ({ url: `http://${name}`, name, token: name });
-  const [a, b, c] = ["a", "b", "c"].map(tenant) as [Item, Item, Item];
-  const fresh = { url: "http://x", name: "x" };
-  const many = Array.from({ length: 400 }, (_, index) => tenant(`t${index}`));
-  const withoutTwo = (list: Item[]): Item[] => list.filter((_, index) => index !== 3 && index !== 397);
-
-  test.for<[string, Item[], (list: Item[]) => Item[]]>([
-    ["two of 400 items are removed", many, withoutTwo],
-    ["copies are reversed", [a, b, c], (list) => list.map((item) => ({ ...item })).toReversed()],
-    ["a copy keeps its name", [a, b], (list) => list.map((item, i) => ({ ...item, url: `${i}` })).toReversed()],
-    ["a copy keeps its first unique string", [a, b], (list) => list.map((item) => ({ ...item, name: "same" }))],
+  test.for<[string, z.ZodType, unknown, Change, unknown]>([
     [
-      "copies swap one unique string",
-      [a, b],
-      ([x, y]) => [
-        { ...x, url: y?.["url"] },
-        { ...y, url: x?.["url"] },
-      ],
+      "an optional key",
+      z.object({ primary: resolved, replica: resolved.optional() }),
+      { primary },
+      (d) => void (d.replica = d.primary.replace("db1", "db2")),
+      { primary, replica },
     ],
-    ["an item is renamed in place", [a, b], (list) => list.map((item, i) => (i ? Object.assign(item, fresh) : item))],
-  ])("keeps each token with its item if %s", async ([, stored, change]) => {
-    expect(await after(schema, stored, change)).toEqual(change(structuredClone(stored)));
-  });
-
-  test.for<[string, Item[], (list: Item[]) => Item[]]>([
-    ["the last item", [a, b], (list) => [...list.slice(0, -1), fresh]],
-    ["an item at another index", [a, b], (list) => [...list.slice(1), fresh]],
-    ["the only item", [a], () => [fresh]],
-    ["one of 400 items", many, (list) => withoutTwo(list).with(200, fresh)],
-  ])("rejects a new object in the place of %s", async ([, stored, change]) => {
-    await expect(after(schema, stored, change)).rejects.toMatchObject(namesEdit);
-  });
-
-  test("keeps the stripped keys of spreads if the items have no identifier", async () => {
-    const stored = [
-      { max: 5, note: "n" },
-      { max: 9, note: "m" },
-    ];
-    const change = (list: { max: number }[]) => list.map((item) => ({ ...item, max: item.max + 1 }));
-    expect(await after(z.array(z.object({ max: z.number() })), stored, change)).toEqual(change(stored));
-  });
-
-  test("keeps the stripped keys of spreads if their unique string is no longer unique", async () => {
-    const stored = ["b", "c"].map((mode, port) => ({ port, mode, token: mode }));
-    const change = (list: Item[]) => list.map((item) => ({ ...item, mode: "c" }));
-    const modes = z.array(z.object({ port: z.number(), mode: z.string() }));
-    expect(await after(modes, stored, change)).toEqual(change(stored));
-    const swapping = after(modes, stored, ([x, y]) => [
-      { ...x, mode: y.mode },
-      { ...y, mode: x.mode },
-    ]);
-    expect(await swapping).toMatchObject([
-      { mode: "c", token: "b" },
-      { mode: "b", token: "c" },
-    ]);
-  });
-
-  test("keeps the stripped keys of a spread that has a unique string of the removed item", async () => {
-    const stored = ["primary", "standby"].map((role, id) => ({ id, role, token: role }));
-    const change = (list: Item[]) => list.slice(1).map((item) => ({ ...item, role: "primary" }));
-    expect(await after(z.array(z.object({ id: z.number(), role: z.string() })), stored, change)).toEqual(
-      change(stored),
-    );
-  });
-
-  test.for<[string, Change]>([
-    ["the removal of the first item", (draft) => void draft.shift()],
-    ["the removal of the last item", (draft) => void draft.pop()],
-    ["a change of an item", (draft) => void (draft[0].url = "x")],
-  ])("rejects %s if the schema sorts the list by a renamed key", async ([, change]) => {
-    const hosts = schema.transform((list) => list.map(({ name, url }) => ({ host: name, url: url.toUpperCase() })));
-    const sorted = hosts.transform((list) => list.toSorted((x, y) => x.host.localeCompare(y.host)));
-    await expect(after(sorted, [b, a], change)).rejects.toMatchObject(namesEdit);
-  });
-
-  test("rejects a new key in an item of a list that the schema reorders", async () => {
-    const reversed = z.array(z.looseObject({})).transform((list) => list.toReversed());
-    await expect(after(reversed, [a, b], (draft) => void (draft[0].on = true))).rejects.toMatchObject(namesEdit);
-  });
-
-  test("rejects if the schema omits stored items", async () => {
-    const filtered = schema.transform((list) => list.slice(1));
-    await expect(after(filtered, [a, b], (draft) => void draft.push(fresh))).rejects.toMatchObject(namesEdit);
+    [
+      "a new key of a record",
+      z.record(z.string(), resolved),
+      { a: primary },
+      (d) => void (d.b = d.a.replace("db1", "db2")),
+      { a: primary, b: replica },
+    ],
+    ["a new item", z.array(resolved), [primary], (d) => void d.push(d[0].replace("db1", "db2")), [primary, replica]],
+  ])("stores the placeholder in %s that is derived from the draft", async ([, schema, stored, change, expected]) => {
+    expect(await storedAfter(schema, stored, change)).toEqual(expected);
   });
 });
 
-describe("update() with converted values", () => {
-  const seconds = z.string().transform((text) => Number.parseInt(text, 10));
-
-  test("rejects a new order of converted scalars", async () => {
-    await expect(after(z.array(seconds), ["1s", "2s"], (draft) => draft.toReversed())).rejects.toMatchObject(namesEdit);
+describe("edit() with a schema that has defaults", () => {
+  test("does not store the secret of a default list when the callback adds an item", async () => {
+    const schema = z.object({ keys: z.array(z.string()).default(["hunter2"]) });
+    expect(await storedAfter(schema, {}, (d) => void (d.keys ??= []).push("new"))).toEqual({ keys: ["new"] });
   });
 
-  test("rejects if it cannot tell which of the sorted scalars was removed", async () => {
-    const sorted = z.array(seconds).transform((list) => list.toSorted((a, b) => a - b));
-    await expect(after(sorted, ["2s", "1s"], (draft) => void draft.shift())).rejects.toMatchObject(namesEdit);
+  test("does not store the default password of an item that the callback copies and moves", async () => {
+    const schema = z.array(z.object({ host: z.string(), password: z.string().default("hunter2") }));
+    const stored = [{ host: "x", password: "own" }, { host: "y" }];
+    const change: Change = (d) => d.toReversed().map((item: object) => ({ ...item }));
+    expect(await storedAfter(schema, stored, change)).toEqual(stored.toReversed());
   });
 
-  test("keeps the stored text of a redacting instance in a renamed copy", async () => {
-    const schema = z.array(z.object({ name: z.string(), password: secret }));
-    const renaming = after(schema, [{ name: "a", password: "p" }], (draft) => [{ ...draft[0], name: "b" }]);
-    expect(await renaming).toEqual([{ name: "b", password: "p" }]);
+  test("stores an assigned value that equals the default", async () => {
+    const schema = z.object({ level: z.string().default("info") });
+    expect(await storedAfter(schema, {}, (d) => void (d.level = "info"))).toEqual({ level: "info" });
   });
 
-  test("writes neither a derived key, a generated default nor a secret", async () => {
+  test("stores an assigned value that equals the fallback of an invalid one", async () => {
+    const schema = z.object({ mode: z.enum(["off", "on"]).catch("off") });
+    expect(await storedAfter(schema, { mode: "shadow" }, (d) => void (d.mode = "off"))).toEqual({ mode: "off" });
+  });
+});
+
+test.for<[string, z.ZodType, unknown, Change, unknown]>([
+  [
+    "a new item that equals the default of another key",
+    z.object({ host: z.string().default("localhost"), upstreams: z.array(z.object({ host: z.string() })) }),
+    { upstreams: [] },
+    (d) => void d.upstreams.push({ host: "localhost" }),
+    { upstreams: [{ host: "localhost" }] },
+  ],
+  [
+    "a new URL in the place of one that the schema shortens",
+    z.object({ url: z.string().transform((url) => url.replace(/\/$/, "")) }),
+    { url: "http://a.test/" },
+    (d) => void (d.url = "http://b.test"),
+    { url: "http://b.test" },
+  ],
+  [
+    "the removal of an item if the schema lowercases another",
+    z.array(z.string().toLowerCase()),
+    ["Ops", "old"],
+    (d) => d.filter((admin: string) => admin !== "old"),
+    ["Ops"],
+  ],
+  [
+    "a new item if another has a placeholder",
+    z.array(z.object({ url: resolved })),
+    [{ url: "http://a.test/PASSWORD" }],
+    (d) => void d.push({ url: "http://b.test" }),
+    [{ url: "http://a.test/PASSWORD" }, { url: "http://b.test" }],
+  ],
+])("edit() stores %s", async ([, schema, stored, change, expected]) => {
+  expect(await storedAfter(schema, stored, change)).toEqual(expected);
+});
+
+describe("edit() of a list whose schema strips a token", () => {
+  type Item = Record<string, unknown>;
+  const schema = z.array(z.object({ name: z.string() }));
+  const tenants = Array.from({ length: 400 }, (_, index) => ({ name: `t${index}`, token: `of-${index}` }));
+
+  test.for<[string, (list: Item[]) => Item[]]>([
+    ["two of 400 items are removed", (list) => list.filter((_, index) => index !== 3 && index !== 397)],
+    ["copies are reversed", (list) => list.map((item) => ({ ...item })).toReversed()],
+    ["all copies get the same name", (list) => list.map((item) => ({ ...item, name: "same" }))],
+    ["a new object without a token replaces an item", (list) => list.with(200, { name: "new" })],
+  ])("stores exactly the callback's result if %s", async ([, change]) => {
+    expect(await storedAfter(schema, tenants, change)).toEqual(change(tenants));
+  });
+});
+
+describe("edit() with converted values", () => {
+  test("writes neither a derived key, a generated default nor a redacted secret", async () => {
     const schema = z
       .object({ host: z.string(), password: secret, run: z.number().default(Math.random) })
       .transform((db) => ({ ...db, url: `db://${db.host}` }));
-    const result = await after(schema, { host: "a", password: "p" }, (draft) => void (draft.host = "b"));
+    const result = await storedAfter(schema, { host: "a", password: "p" }, (draft) => void (draft.host = "b"));
     expect(result).toEqual({ host: "b", password: "p" });
-  });
-
-  test("rejects a copy whose default would change, unless the schema generates that default", async () => {
-    const database = (kind: string, port: number) =>
-      z.object({ kind: z.literal(kind), port: z.number().default(port), run: z.number().default(Math.random) });
-    const schema = z.union([database("pg", 5432), database("my", 3306)]);
-    await expect(after(schema, { kind: "pg" }, (draft) => ({ ...draft, kind: "my" }))).rejects.toMatchObject(namesEdit);
-    expect(await after(schema, { kind: "pg" }, (draft) => ({ ...draft, port: 1 }))).toEqual({ kind: "pg", port: 1 });
   });
 
   test("rejects an invalid change that the converted form of another key would make valid", async () => {
@@ -141,15 +119,13 @@ describe("update() with converted values", () => {
       .object({ timeout: z.number(), retry: z.number() })
       .refine(({ retry, timeout }) => retry < timeout)
       .transform((value) => ({ ...value, timeout: value.timeout * 1_000 }));
-    const updating = after(schema, { timeout: 5, retry: 1 }, (draft) => void (draft.retry = 10));
-    await expect(updating).rejects.toMatchObject({ reason: "schema" });
+    const editing = storedAfter(schema, { timeout: 5, retry: 1 }, (draft) => void (draft.retry = 10));
+    await expect(editing).rejects.toMatchObject({ reason: "schema" });
   });
 
-  test("rejects a moved object whose new place has another default", async () => {
-    const server = (port: number) => z.object({ host: z.string(), port: z.number().default(port) });
-    const schema = z.object({ main: server(80), spare: server(81).optional() });
-    const moving = after(schema, { main: { host: "a" } }, (draft) => void (draft.spare = draft.main));
-    await expect(moving).rejects.toMatchObject(namesEdit);
+  test("omits a key that looks generated from its error", async () => {
+    const tokens = z.record(z.string(), z.object({ ttl: z.number() }));
+    await expect(storedAfter(tokens, {}, () => ({ tok_9f8e7d6c5b4a: { ttl: "60s" } }))).rejects.toThrow(": *.ttl: ");
   });
 
   test.for([
@@ -161,19 +137,14 @@ describe("update() with converted values", () => {
       url: z.string().transform((url) => new URL(url)),
       size: z.number(),
     });
-    expect(await updated(codec, text, (draft) => void (draft.size = 8), schema)).toBe(text.replace(/\d(?=}|\n$)/, "8"));
-  });
-
-  test("names edit() if it rejects an instance in a cloned draft", async () => {
-    const cloning = after(z.object({ password: secret, n: z.number() }), { password: "p", n: 1 }, structuredClone);
-    await expect(cloning).rejects.toMatchObject(namesEdit);
+    expect(await edited(codec, text, (draft) => void (draft.size = 8), schema)).toBe(text.replace(/\d(?=}|\n$)/, "8"));
   });
 
   test("keeps the stored forms of the default in its first write", async () => {
     const client = await (await zookeeperForTest()).open();
     const schema = z.object({ host: z.string(), password: secret });
     await using config = await ConfigWatcher.open(client, "/app", { schema, default: { host: "a", password: "p" } });
-    await config.update((draft) => void (draft.host = "b"));
+    await config.edit((draft) => void (draft.host = "b"));
     expect(Buffer.from((await client.get("/app")).data ?? []).toString()).toBe('{"host":"b","password":"p"}');
   });
 });

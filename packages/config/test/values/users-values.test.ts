@@ -4,7 +4,7 @@ import * as z from "zod";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import { ConfigTree, ConfigWatcher } from "../../src/index.ts";
-import { updated } from "../support/updated.ts";
+import { edited } from "../support/edited.ts";
 
 const id = "1234567890123456789";
 let client: Client;
@@ -52,13 +52,13 @@ test.each([
   new Day(1),
   new List(),
   new Digest(1),
-])("a value, a draft and a tree's default keep the class of %o", async (instance) => {
+])("a value, the current value of edit() and a tree's default keep the class of %o", async (instance) => {
   await client.create("/app", '{"item": 1}');
   const schema = z.object({ item: z.unknown().transform(() => instance) });
   await using config = await ConfigWatcher.open(client, "/app", { schema });
   await using tree = await ConfigTree.open(client, "/none", { default: { item: instance } });
   const items = [config.value.item, tree.value["item"]];
-  await config.update((draft) => void items.push(draft.item));
+  await config.edit((_, current) => void items.push(current.item));
   expect(items).toStrictEqual([instance, instance, instance]);
 });
 
@@ -70,53 +70,40 @@ test("a reader cannot mutate the Buffer of another reader", async () => {
   expect(config.value.toString("hex")).toBe("c0ffee");
 });
 
-test("update() writes a changed URL, rejects another changed instance, and keeps the untouched ones", async () => {
-  const secret = z.string().transform((text) => new Secret(text));
-  const url = z.string().transform((text) => new URL(text));
-  const schema = z.object({ a: secret, url, kept: z.string().transform((text) => new Opaque(text)) });
-  const text = '{"a": "1", "url": "http://a/", "kept": "k"}';
-  expect(await updated("json", text, () => {}, schema)).toBeUndefined();
-  await expect(updated("json", text, (draft) => draft.a.write("2"), schema)).rejects.toThrow("edit()");
-  await expect(updated("json", text, (draft) => ({ ...draft, a: new Secret("2") }), schema)).rejects.toThrow("edit()");
-  expect(await updated("json", text, (draft) => void (draft.url.host = "b"), schema)).toBe(text.replace("/a/", "/b/"));
-});
-
-test("update() does not write a generated default if the value also has an instance", async () => {
-  let count = 0;
-  const schema = z.object({
-    url: z.string().transform((text) => new URL(text)),
-    id: z.number().default(() => ++count),
-  });
-  const text = '{"url": "http://a/"}';
-  expect(await updated("json", text, () => {}, schema)).toBeUndefined();
-  expect(await updated("json", text, (draft) => void (draft.url.host = "b"), schema)).toContain("http://b/");
-});
-
-test("update() leaves no unhandled rejection if an instance has a getter that rejects", async () => {
+test("edit() leaves no unhandled rejection if an instance has a getter that rejects", async () => {
   class Database extends Opaque {
     get connection(): Promise<never> {
       return Promise.reject(new Error("not connected"));
     }
   }
   const schema = z.object({ database: z.string().transform((text) => new Database(text)) });
-  expect(await updated("json", '{"database": "a"}', () => {}, schema)).toBeUndefined();
+  expect(await edited("json", '{"database": "a"}', () => {}, schema)).toBeUndefined();
 });
 
-test("update() writes a new order of instances that differ only in private fields", async () => {
-  const schema = z.array(z.string().transform((text) => new Secret(text)));
-  expect(await updated("json", '["a", "b"]', (draft) => draft.toReversed(), schema)).toBe('["b", "a"]');
-});
-
-test("update() with a custom codec writes only if a private field has changed", async () => {
+test("edit() with a custom codec writes only if a private field has changed", async () => {
   await client.create("/app", "a");
   const codec = {
     decode: (data: Uint8Array) => new Opaque(Buffer.from(data).toString()),
     encode: (value: Opaque) => value.read(),
   };
   await using config = await ConfigWatcher.open(client, "/app", { codec });
-  expect((await config.update(() => {})).version).toBe(0);
-  await config.update((draft) => draft.write("b"));
+  expect((await config.edit(() => {})).version).toBe(0);
+  await config.edit((draft) => draft.write("b"));
   expect(await stored()).toBe("b");
+});
+
+test("edit() with a custom codec writes a field that the callback adds to an instance", async () => {
+  class Endpoint {
+    port: number | undefined;
+  }
+  await client.create("/app", "{}");
+  const codec = {
+    decode: (data: Uint8Array): Endpoint => Object.assign(new Endpoint(), JSON.parse(Buffer.from(data).toString())),
+    encode: (value: Endpoint) => JSON.stringify(value),
+  };
+  await using config = await ConfigWatcher.open(client, "/app", { codec });
+  await config.edit((draft) => void (draft.port = 80));
+  expect(await stored()).toBe('{"port":80}');
 });
 
 test.each([Secret, Opaque])("a tree reports a change to a private field of %o", async (Class) => {

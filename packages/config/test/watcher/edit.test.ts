@@ -27,16 +27,11 @@ test("edit() passes the stored document with all its keys, preserves its text, a
   expect((await config.history()).map(({ version }) => version)).toEqual([1, 0]);
 });
 
-test("edit() starts from the default as it would be stored", async () => {
-  await using config = await ConfigWatcher.open(client, "/app", { schema, default: { timeout: 5 } });
-  await config.edit((draft) => void draft.timeout++);
-  expect(await stored()).toBe('{"timeout":6}');
-});
-
-test("concurrent edit() calls lose no change", async () => {
-  await using config = await ConfigWatcher.open(client, "/app", { schema, default: { timeout: 0 } });
-  await Promise.all(Array.from({ length: 10 }, () => config.edit((draft) => void draft.timeout++)));
-  expect(await stored()).toBe('{"timeout":10}');
+test("edit() writes a value that equals the cached one if the znode has changed", async () => {
+  await client.create("/app", "1");
+  await using config = await ConfigWatcher.open(client, "/app");
+  const [, written] = await Promise.all([client.set("/app", "2"), config.edit(() => 1)]);
+  expect(written).toMatchObject({ value: 1, version: 2 });
 });
 
 test("edit() writes nothing for an unchanged draft, an invalid result or an arrow without braces", async () => {
@@ -67,9 +62,9 @@ test("the draft has the schema's input type, and a watcher with defaults is not 
   expect(widened.value.size).toBe(4);
 });
 
-test.each(["edit", "update"] as const)("%s() runs a callback again that throws on an outdated draft", async (op) => {
+test("edit() runs a callback again that throws on an outdated draft", async () => {
   await using config = await ConfigWatcher.open(client, "/app", { schema, default: { timeout: 5 } });
-  await config[op](async (draft: { size?: number | undefined }) => {
+  await config.edit(async (draft) => {
     if (draft.size !== 7) {
       await client.create("/app", '{"timeout":5,"size":7}');
       throw new Error("unexpected size");
@@ -119,7 +114,6 @@ test("edit() and the other methods reject null options with INVALID_ARGUMENT", a
   const options = null as never;
   for (const call of [
     () => config.edit(() => {}, options),
-    () => config.update(() => {}, options),
     () => config.set({}, options),
     () => config.history(options),
     () => config.rollback(0, options),

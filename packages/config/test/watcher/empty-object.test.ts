@@ -9,7 +9,7 @@ describe.each(["json", "yaml", "toml", "properties"] as const)("with the codec %
       default: {},
     });
     expect(config.version).toMatchObject({ value: {}, source: "default" });
-    expect((await config.update(() => ({ a: "1" }))).value).toEqual({ a: "1" });
+    expect((await config.edit(() => ({ a: "1" }))).value).toEqual({ a: "1" });
   });
 
   test("edit() deletes the last key, and adds a key afterwards", async () => {

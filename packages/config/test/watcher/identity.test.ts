@@ -73,10 +73,10 @@ describe("set()", () => {
 });
 
 test.each([undefined, 5])(
-  "update() runs again if the znode is recreated during its callback (history: %s)",
+  "edit() runs again if the znode is recreated during its callback (history: %s)",
   async (history) => {
     await using config = await ConfigWatcher.open(client, path, { history });
-    await config.update(async (value) => {
+    await config.edit(async (value) => {
       if (value === 1) await recreate("50");
       return Number(value) + 1;
     });
@@ -84,10 +84,10 @@ test.each([undefined, 5])(
   },
 );
 
-test("update() keeps the records of a history that is recreated during its callback", async () => {
+test("edit() keeps the records of a history that is recreated during its callback", async () => {
   await using config = await ConfigWatcher.open(client, path, { history: 5 });
   await config.set(2);
-  await config.update(async (value) => {
+  await config.edit(async (value) => {
     if ((await operator.children(head)).length === 2) {
       await operator.delete(head, { recursive: true });
       await operator.create(head, JSON.stringify({ format: 1, versions: [] }));

@@ -49,11 +49,10 @@ const fail = () => Promise.reject(new Error("no such tenant"));
 /** Each call writes 1. `rollback()` needs an earlier write that has recorded version 0. */
 const writes = {
   set: (config: ConfigWatcher, options: SetOptions) => config.set(1, options),
-  update: (config: ConfigWatcher, options: SetOptions) => config.update(() => 1, options),
   edit: (config: ConfigWatcher, options: SetOptions) => config.edit(() => 1, options),
   rollback: (config: ConfigWatcher, options: SetOptions) => config.rollback(0, options),
 };
-const ops = ["set", "update", "edit", "rollback"] as const;
+const ops = ["set", "edit", "rollback"] as const;
 const conditionalOps = ["set", "rollback"] as const;
 
 /** Opens a watcher whose schema takes a second for the value 1, once that value is stored. */
@@ -100,42 +99,42 @@ test.for(ops)("%s() rejects as not applied after a timeout, an abort or the clie
 test.for([
   { timeoutMs: undefined, waitMs: 1_000 },
   { timeoutMs: 600, waitMs: 300 },
-])("update() rejects with the callback's error after $waitMs ms if the quorum is slow", ({ timeoutMs, waitMs }) =>
+])("edit() rejects with the callback's error after $waitMs ms if the quorum is slow", ({ timeoutMs, waitMs }) =>
   withLaggingFollower({}, async ({ config, link, world }) => {
     link.delayMs = 3_000;
     const startedAt = world.now;
-    await expect(config.update(fail, { timeoutMs })).rejects.toThrow("no such tenant");
+    await expect(config.edit(fail, { timeoutMs })).rejects.toThrow("no such tenant");
     expect(world.now - startedAt).toBeCloseTo(waitMs, -2);
   }),
 );
 
-test("update() keeps its deadline when it reruns a callback that threw on an outdated draft", () =>
+test("edit() keeps its deadline when it reruns a callback that threw on an outdated draft", () =>
   withLaggingFollower({}, async ({ config, operator, world }) => {
     await operator.set(path, "2");
     const change = (value: unknown) => (value === 1 ? sleep(400).then(fail) : sleep(5_000).then(() => 3));
     const startedAt = world.now;
-    await expect(config.update(change, { timeoutMs: 1_000 })).rejects.toMatchObject({ code: "TIMEOUT" });
+    await expect(config.edit(change, { timeoutMs: 1_000 })).rejects.toMatchObject({ code: "TIMEOUT" });
     expect(world.now - startedAt).toBeCloseTo(1_000, -2);
   }));
 
-test("update() does not rerun a callback that throws after a version conflict", () =>
+test("edit() does not rerun a callback that throws after a version conflict", () =>
   withLaggingFollower({}, async ({ config, operator }) => {
     const change = vi.fn(async (value: unknown) => {
       await operator.set(path, "2");
       return value === 1 ? 10 : fail();
     });
-    await expect(config.update(change)).rejects.toThrow("no such tenant");
-    expect(change.mock.calls).toEqual([[1], [2]]);
+    await expect(config.edit(change)).rejects.toThrow("no such tenant");
+    expect(change.mock.calls.map(([value]) => value)).toEqual([1, 2]);
   }));
 
-test("update() without a change rejects as not applied if the check of its draft fails", async () => {
+test("edit() without a change rejects as not applied if the check of its draft fails", async () => {
   const zookeeper = await zookeeperForTest({ listen: true });
   const { server } = zookeeper;
   const client = await zookeeper.open({ retry: false });
   await client.create(path, "1");
   await using config = await ConfigWatcher.open(client, path);
   server.failNext({ op: "exists", when: "before" });
-  await expect(config.update(() => 1)).rejects.toMatchObject({ code: "CONNECTION_LOSS", outcome: "not-applied" });
+  await expect(config.edit(() => 1)).rejects.toMatchObject({ code: "CONNECTION_LOSS", outcome: "not-applied" });
 });
 
 test("set() accepts a version that the connected server has not applied yet", () =>
@@ -224,7 +223,7 @@ test.for([
   }),
 );
 
-test.for(["update", "rollback"] as const)("%s() does not overwrite a history that is replaced during the call", (op) =>
+test.for(["edit", "rollback"] as const)("%s() does not overwrite a history that is replaced during the call", (op) =>
   withLaggingFollower({ history: 5, author: "ann" }, async ({ config, client, operator }) => {
     await config.set(2);
     const head = "/.history/app";
@@ -256,21 +255,21 @@ const customCodec = {
 test.for([
   { state: "empty", name: "the JSON", codec: "json" },
   { state: "missing", name: "a custom", codec: customCodec },
-])("update() without a change stores the default with $name codec if the znode is $state", ({ state, codec }) =>
+])("edit() without a change stores the default with $name codec if the znode is $state", ({ state, codec }) =>
   withLaggingFollower({ codec, default: 7 }, async ({ config, client }) => {
     await (state === "empty" ? client.set(path, "") : client.delete(path));
-    await config.update(() => {});
+    await config.edit(() => {});
     expect(JSON.parse(await stored(client))).toBe(7);
   }),
 );
 
-test("update() stores the input form of the default, and resolves with the schema's output", () =>
+test("edit() stores the input form of the default, and resolves with the schema's output", () =>
   withLaggingFollower({}, async ({ client }) => {
     await client.delete(path);
     const schema = z.object({ timeout: z.number().transform((seconds) => seconds * 1_000), size: z.number() });
     const config = await ConfigWatcher.open(client, path, { schema, default: { timeout: 5, size: 1 } });
     for (const size of [2, 3]) {
-      expect((await config.update((draft) => void draft.size++)).value).toEqual({ timeout: 5_000, size });
+      expect((await config.edit((draft) => void draft.size++)).value).toEqual({ timeout: 5_000, size });
       expect(JSON.parse(await stored(client))).toEqual({ timeout: 5, size });
     }
   }));

@@ -28,9 +28,9 @@ test("set() with the YAML codec writes JSON over JSON, and YAML over YAML", asyn
   expect(await textOf(yaml.path)).toBe("a: .inf\n");
 });
 
-test.each(["set", "edit", "update"] as const)("%s() with the YAML codec rejects Infinity in JSON", async (op) => {
+test.each(["set", "edit"] as const)("%s() with the YAML codec rejects Infinity in JSON", async (op) => {
   await using config = await open('{"a":1}');
-  const writing = op === "set" ? config.set({ a: Infinity }) : config[op](() => ({ a: Infinity }));
+  const writing = op === "set" ? config.set({ a: Infinity }) : config.edit(() => ({ a: Infinity }));
   await expect(writing).rejects.toMatchObject({ code: "CONFIG_INVALID", issues: [{ path: ["a"] }] });
   expect(await textOf(config.path)).toBe('{"a":1}');
 });

@@ -34,31 +34,31 @@ async function stored(): Promise<unknown> {
 describe.each([undefined, 5])("ConfigWatcher with history: %s", (history) => {
   const openIt = (initial?: string) => open(initial, history);
 
-  test("update() writes a mutated draft or a returned value", async () => {
+  test("edit() writes a mutated draft or a returned value", async () => {
     await using config = await openIt();
-    const version = await config.update((draft) => {
+    const version = await config.edit((draft) => {
       draft.n++;
       draft.list = [1];
     });
     expect(config.version).toEqual(version);
     expect(version).toMatchObject({ value: { n: 1, list: [1] }, version: 1, source: "server", stale: false });
-    await config.update(async ({ n }) => ({ n: n + 1 }));
+    await config.edit(async ({ n }) => ({ n: n + 1 }));
     expect([config.value, await stored()]).toEqual([{ n: 2 }, { n: 2 }]);
   });
 
-  test("update() does not write an unchanged value", async () => {
+  test("edit() does not write an unchanged value", async () => {
     await using config = await openIt();
-    expect((await config.update((draft) => draft)).version).toBe(0);
-    expect((await config.update(() => {})).version).toBe(0);
+    expect((await config.edit((draft) => draft)).version).toBe(0);
+    expect((await config.edit(() => {})).version).toBe(0);
     expect((await other.exists(path))?.version).toBe(0);
   });
 
-  test("update() and set() reject an invalid value before writing", async () => {
+  test("edit() and set() reject an invalid value before writing", async () => {
     await using config = await openIt();
     for (const call of [
-      () => config.update((draft) => Object.assign(draft, { n: "hunter2" })),
+      () => config.edit((draft) => Object.assign(draft, { n: "hunter2" })),
       () => config.set({ n: "hunter2" } as never),
-      () => config.update(() => null as never),
+      () => config.edit(() => null as never),
     ]) {
       const error = await failureOf(call);
       expect(error).toMatchObject({ code: "CONFIG_INVALID", path, version: undefined });
@@ -67,45 +67,45 @@ describe.each([undefined, 5])("ConfigWatcher with history: %s", (history) => {
     expect((await other.exists(path))?.version).toBe(0);
   });
 
-  test("update() rejects with the callback's error and writes nothing", async () => {
+  test("edit() rejects with the callback's error and writes nothing", async () => {
     await using config = await openIt();
     const thrown = new Error("changed my mind");
     await expect(
-      config.update(() => {
+      config.edit(() => {
         throw thrown;
       }),
     ).rejects.toBe(thrown);
     expect((await other.exists(path))?.version).toBe(0);
   });
 
-  test("concurrent update() calls from several clients lose no change", async () => {
+  test("concurrent edit() calls from several clients lose no change", async () => {
     const configs = [await openIt()];
     for (let i = 0; i < 3; i++) {
       configs.push(await ConfigWatcher.open(await zookeeper.open(), path, { schema, history }));
     }
     await Promise.all(
-      configs.flatMap((config) => Array.from({ length: 10 }, () => config.update((draft) => void draft.n++))),
+      configs.flatMap((config) => Array.from({ length: 10 }, () => config.edit((draft) => void draft.n++))),
     );
     expect(await stored()).toEqual({ n: 40 });
     await Promise.all(configs.map((config) => config.close()));
   });
 
-  test("update() creates a missing znode from the default, and rejects with NO_NODE without one", async () => {
+  test("edit() creates a missing znode from the default, and rejects with NO_NODE without one", async () => {
     await using config = await ConfigWatcher.open(client, path, { schema, default: { n: 100 }, history });
-    expect((await config.update((draft) => void draft.n++)).version).toBe(0);
+    expect((await config.edit((draft) => void draft.n++)).version).toBe(0);
     expect(await stored()).toEqual({ n: 101 });
     await using strict = await ConfigWatcher.open(client, path, { schema, history });
     await other.delete(path);
-    await expect(strict.update(() => ({ n: 1 }))).rejects.toMatchObject({ code: "NO_NODE", path, op: "update" });
+    await expect(strict.edit(() => ({ n: 1 }))).rejects.toMatchObject({ code: "NO_NODE", path, op: "edit" });
     expect(await other.exists(path)).toBeUndefined();
     await strict.set({ n: 5 });
     expect([await stored(), strict.value]).toEqual([{ n: 5 }, { n: 5 }]);
   });
 
-  test("update() rejects if the stored value is invalid, and set() replaces it", async () => {
+  test("edit() rejects if the stored data cannot be decoded, and set() replaces it", async () => {
     await using config = await openIt();
     const { mzxid } = await other.set(path, "{hunter2");
-    const error = await failureOf(config.update(() => ({ n: 1 })));
+    const error = await failureOf(config.edit(() => ({ n: 1 })));
     expect(error).toMatchObject({ code: "CONFIG_INVALID", reason: "undecodable", version: 1, mzxid });
     await config.set({ n: 7 });
     expect([config.value, config.invalid]).toEqual([{ n: 7 }, undefined]);
@@ -121,9 +121,9 @@ describe.each([undefined, 5])("ConfigWatcher with history: %s", (history) => {
     await expect(config.set({ n: 6 }, { version: -1 })).rejects.toMatchObject({ code: "INVALID_ARGUMENT", path });
   });
 
-  test("update() and set() honour signal and timeoutMs, and reject after close()", async () => {
+  test("edit() and set() honour signal and timeoutMs, and reject after close()", async () => {
     await using config = await openIt();
-    await expect(config.update(() => ({ n: 1 }), { signal: AbortSignal.abort() })).rejects.toMatchObject({
+    await expect(config.edit(() => ({ n: 1 }), { signal: AbortSignal.abort() })).rejects.toMatchObject({
       code: "ABORTED",
     });
     await expect(config.set({ n: 1 }, { timeoutMs: -1 })).rejects.toMatchObject({ code: "INVALID_ARGUMENT" });
@@ -133,7 +133,7 @@ describe.each([undefined, 5])("ConfigWatcher with history: %s", (history) => {
     await expect(config.set({ n: 1 }, { timeoutMs: 30 })).rejects.toMatchObject({ code: "TIMEOUT", outcome });
     server.thaw();
     await config.close();
-    for (const call of [config.set({ n: 1 }), config.update(() => ({ n: 1 }))]) {
+    for (const call of [config.set({ n: 1 }), config.edit(() => ({ n: 1 }))]) {
       await expect(call).rejects.toMatchObject({ code: "CLOSED", outcome: "not-applied" });
     }
   });
@@ -152,21 +152,21 @@ describe.each([undefined, 5])("ConfigWatcher with history: %s", (history) => {
   );
 });
 
-test("update() rejects with an unknown outcome and does not retry if its response is lost", async () => {
+test("edit() rejects with an unknown outcome and does not retry if its response is lost", async () => {
   await using config = await open();
   server.failNext({ op: "setData", when: "after" });
-  await expect(config.update((draft) => void draft.n++)).rejects.toMatchObject({
+  await expect(config.edit((draft) => void draft.n++)).rejects.toMatchObject({
     code: "CONNECTION_LOSS",
     outcome: "unknown",
   });
   expect(await stored()).toEqual({ n: 1 });
 });
 
-test("update() retries on top of another client's write if its own request was lost", async () => {
+test("edit() retries on top of another client's write if its own request was lost", async () => {
   await using config = await open();
   const drop = server.failNext({ op: "setData", when: "before" });
   void drop.settled.then(() => other.set(path, '{"n": 10}'));
-  await config.update((draft) => void draft.n++);
+  await config.edit((draft) => void draft.n++);
   expect(await stored()).toEqual({ n: 11 });
 });
 
@@ -180,19 +180,19 @@ test("set() with a version rejects with an unknown outcome if the response and t
   await expect(config.set({ n: 5 }, { version: 0 })).rejects.toMatchObject({ outcome: "unknown" });
 });
 
-test("update() with a history succeeds even if the response and the session are lost", async () => {
+test("edit() with a history succeeds even if the response and the session are lost", async () => {
   await using config = await open('{"n": 0}', 5);
   const drop = server.failNext({ op: "multi", path, when: "after" });
   void drop.settled.then(() => server.expireSession(client.session.id));
-  expect((await config.update((draft) => void draft.n++)).value).toEqual({ n: 1 });
+  expect((await config.edit((draft) => void draft.n++)).value).toEqual({ n: 1 });
   expect((await other.exists(path))?.version).toBe(1);
 });
 
-test.each([undefined, 5])("update() preserves comments and compression (history: %s)", async (history) => {
+test.each([undefined, 5])("edit() preserves comments and compression (history: %s)", async (history) => {
   const text = "# owner: team-a\nn: 0x10 # per host\nid: 9007199254740993\n";
   await other.create(path, gzipSync(text), { parents: true });
   await using config = await ConfigWatcher.open<"yaml">(client, path, { codec: "yaml", history });
-  const { value } = await config.update((draft) => void ((draft as { n: number }).n = 5));
+  const { value } = await config.edit((draft) => void ((draft as { n: number }).n = 5));
   expect([value, config.value]).toEqual([value, { n: 5, id: 9007199254740993n }]);
   const { data } = await other.get(path);
   expect(gunzipSync(data ?? "").toString()).toBe(text.replace("0x10", "5"));

@@ -1,23 +1,18 @@
-import { isDeepStrictEqual } from "node:util";
 import * as z from "zod";
 import { Seeded } from "../../../../test/faults/support/seeded.ts";
 import { Secret } from "./secret.ts";
 
-// oxlint-disable-next-line typescript/no-explicit-any -- one change runs on both the stored form and the schema's output
+// oxlint-disable-next-line typescript/no-explicit-any -- the documents have random keys
 type Loose = any;
 
-/** A change that applies equally to a stored document and to a schema's output. */
-export interface RandomUpdate {
+/** A stored document, its schema, and a change of that document. */
+export interface RandomEdit {
   readonly schema: z.ZodType;
   readonly stored: Loose;
   readonly change: (document: Loose) => void;
-  /** Whether the rule of `update()` lets it reject. */
-  readonly isAmbiguous: boolean;
-  /** Whether `written` is the stored document after the change. */
-  readonly isRight: (written: unknown) => boolean;
 }
 
-export function randomUpdate(seed: number): RandomUpdate {
+export function randomEdit(seed: number): RandomEdit {
   const random = new Seeded(seed);
   const maybe = (): boolean => random.pick([true, false]);
   const [strips, converts, derives, redacts, sorts] = [
@@ -63,8 +58,7 @@ export function randomUpdate(seed: number): RandomUpdate {
   const items = (): Loose[] => Array.from({ length: random.pick([1, 2, 3, 6]) }, storedItem);
   const stored = { size: 1, placeholder: "$", main: items(), spare: items(), ...(strips && { owner: "ops" }) };
 
-  const kinds = new Set<string>();
-  const steps = Array.from({ length: random.pick([1, 2, 3]) }, (): RandomUpdate["change"] => {
+  const steps = Array.from({ length: random.pick([1, 2, 3]) }, (): RandomEdit["change"] => {
     const name: string = random.pick(stored.main)[key];
     const [fresh, share] = [newItem(), random.pick([0, 2, 9])];
     const isChosen = (each: Loose): boolean => each[key] === name;
@@ -73,7 +67,7 @@ export function randomUpdate(seed: number): RandomUpdate {
     const mapChosen = (document: Loose, to: (each: Loose) => Loose): void => {
       document.main = document.main.map((each: Loose) => (isChosen(each) ? to(each) : each));
     };
-    const changes: Record<string, RandomUpdate["change"]> = {
+    const changes: Record<string, RandomEdit["change"]> = {
       resize: (document) => void document.size++,
       edit: (document) => mapChosen(document, (each) => Object.assign(each, { share })),
       copy: (document) => mapChosen(document, (each) => ({ ...each, share })),
@@ -88,34 +82,11 @@ export function randomUpdate(seed: number): RandomUpdate {
       replace: (document) => mapChosen(document, () => ({ ...fresh })),
     };
     const kind = random.pick(Object.keys(changes));
-    kinds.add(kind);
-    return changes[kind] as RandomUpdate["change"];
+    return changes[kind] as RandomEdit["change"];
   });
 
   const change = (document: Loose): void => {
     for (const step of steps) step(document);
   };
-  const expected = structuredClone(stored);
-  change(expected);
-  const has = (...some: string[]): boolean => some.some((kind) => kinds.has(kind));
-  const copies = has("copy", "copyAll", "renameCopy");
-  // A copy in a new place cannot be told from a literal, so it states its default and its coerced port.
-  const asCopy = (one: Loose): Loose => (copies ? { weight: 1, ...one, port: Number(one.port) } : one);
-  // The order of a list that the schema sorts has no meaning.
-  const canonicalList = (each: Loose[]): unknown =>
-    (sorts ? each.toSorted((a, b) => a[key].localeCompare(b[key])) : each).map(asCopy);
-  const canonical = (document: Loose): unknown => ({
-    ...document,
-    main: canonicalList(document.main),
-    spare: canonicalList(document.spare),
-  });
-  const moves = has("remove", "move", "reverse", "transfer");
-  return {
-    schema,
-    stored,
-    change,
-    // A new item has the stored form. A spread can be traced only if its item has stripped keys.
-    isAmbiguous: sorts || has("add", "replace") || (copies && moves && !strips) || (derives && (copies || moves)),
-    isRight: (written) => isDeepStrictEqual(canonical(written), canonical(expected)),
-  };
+  return { schema, stored, change };
 }
