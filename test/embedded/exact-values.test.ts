@@ -34,17 +34,17 @@ describe.for(["json", "yaml"] as const)("an integer beyond 2^53 in %s", (codec) 
     expect(config.value).toEqual({ a: `${id}`, b: 1152921504606847000n, c: 2 ** 53, d: { id: `${id}`, max: 2 ** 53 } });
   });
 
-  test.for([undefined, z.looseObject({})])("survives update(), edit() and set() (case %#)", async (schema) => {
+  test.for([undefined, z.looseObject({})])("survives edit() and set() (case %#)", async (schema) => {
     await client.create("/app", `{"id": ${id}, "n": 0}`);
     await using config = await ConfigWatcher.open(client, "/app", {
       codec,
       schema: schema as z.ZodType<Fields, Fields>,
     });
-    await config.update((draft) => void (draft["n"] = 1));
-    await config.edit((draft) => void (draft["ids"] = [id + 2n, 10 ** 18]));
-    expect((await stored()).match(/\d+/g)).toEqual([`${id}`, "1", `${id + 2n}`, `${10n ** 18n}`]);
+    await config.edit((draft) => void (draft["n"] = 1));
+    await config.edit((draft) => void (draft["ids"] = [draft["id"], 10 ** 18]));
+    expect((await stored()).match(/\d+/g)).toEqual([`${id}`, "1", `${id}`, `${10n ** 18n}`]);
     await config.set({ ...config.value, n: 2 });
-    expect((await stored()).match(/\d+/g)).toEqual([`${id}`, "2", `${id + 2n}`, `${10n ** 18n}`]);
+    expect((await stored()).match(/\d+/g)).toEqual([`${id}`, "2", `${id}`, `${10n ** 18n}`]);
   });
 
   test.for<[string, z.ZodType, unknown]>([
@@ -88,26 +88,26 @@ describe.for(["json", "yaml"] as const)("an integer beyond 2^53 in %s", (codec) 
     await expect(opening).rejects.toMatchObject({ code: "CONFIG_INVALID", issues: [{ path: ["id"] }] });
   });
 
-  test.for(["edit", "update"] as const)("%s() stores the neighbour of an id that a number prints", async (method) => {
+  test("edit() stores the neighbour of an id that a number prints", async () => {
     await client.create("/app", '{"id": 1700000000000000300}');
     const schema = z.object({ id: z.coerce.bigint() });
     await using config = await ConfigWatcher.open(client, "/app", { codec, schema });
-    await config[method]((draft) => void (draft.id = 1700000000000000301n));
+    await config.edit((draft) => void (draft.id = 1700000000000000301n));
     expect(await stored()).toBe('{"id": 1700000000000000301}');
   });
 
-  test.for([1700000000000000297n, 9007199254740990n])("update() increments %o without a gap", async (start) => {
+  test.for([1700000000000000297n, 9007199254740990n])("edit() increments %o without a gap", async (start) => {
     await client.create("/app", `{"id": ${start}}`);
     const schema = z.object({ id: z.coerce.bigint() });
     await using config = await ConfigWatcher.open(client, "/app", { codec, schema });
-    for (let count = 0; count < 6; count++) await config.update((draft) => void (draft.id += 1n));
+    for (let count = 0; count < 6; count++) await config.edit((draft, current) => void (draft.id = current.id + 1n));
     expect(await stored()).toBe(`{"id": ${start + 6n}}`);
   });
 
-  test("update() stores a bigint that rounds to the number in an open part", async () => {
+  test("edit() stores a bigint that rounds to the number in an open part", async () => {
     await client.create("/app", '{"id": 1700000000000000300}');
     await using config = await ConfigWatcher.open(client, "/app", { codec, schema: z.object({ id: z.unknown() }) });
-    await config.update((draft) => void (draft.id = 1700000000000000301n));
+    await config.edit((draft) => void (draft.id = 1700000000000000301n));
     expect(await stored()).toBe('{"id": 1700000000000000301}');
   });
 
@@ -126,18 +126,97 @@ describe.for(["json", "yaml"] as const)("an integer beyond 2^53 in %s", (codec) 
   });
 });
 
-test("a shared value, a queue item and a payload keep the digits of a bigint", async () => {
+test("a shared value, a queue item and a payload keep the digits of a bigint with a schema", async () => {
+  const schema = z.looseObject({ id: z.coerce.bigint() });
   const value = { id, text: "bigint0:1" };
-  const shared = new SharedValue<Fields>(client, "/app");
+  const shared = new SharedValue(client, "/app", { schema });
   await shared.set(value);
-  await shared.update((draft) => void (draft["n"] = 1));
+  await shared.edit((draft) => void (draft["n"] = 1));
   expect((await stored()).replaceAll(" ", "")).toBe(`{"id":${id},"text":"bigint0:1","n":1}`);
-  const queue = new Queue(client, "/queue");
+  const queue = new Queue(client, "/queue", { schema });
   await queue.put(value);
   expect((await queue.take()).value).toEqual(value);
-  await using registration = await new ServiceRegistry(client).register({ ...instance, payload: value });
+  await using registration = await new ServiceRegistry(client, { schema }).register({ ...instance, payload: value });
   expect(registration.instance.payload).toEqual(value);
   expect(Buffer.from((await client.get(registration.instance.path)).data ?? []).toString()).toContain(`"id":${id}`);
+});
+
+class Order {
+  readonly id: unknown;
+  constructor(given: unknown) {
+    this.id = given;
+  }
+}
+
+type Write = (value: Fields) => Promise<unknown>;
+const texts = { json: '{"n":1}', yaml: "n: 1", toml: "n = 1", properties: "n=1" } as const;
+const remedy = /id: is a bigint.*String\(\).*z\.coerce\.bigint\(\)/;
+
+describe.for<[string, Write]>([
+  ...(["json", "yaml", "toml", "properties"] as const).flatMap((codec): [string, Write][] => {
+    const open = async (): Promise<ConfigWatcher<unknown>> => {
+      await client.create("/app", texts[codec]);
+      return ConfigWatcher.open(client, "/app", { codec }) as Promise<ConfigWatcher<unknown>>;
+    };
+    return [
+      [`set() in ${codec}`, async (value) => (await open()).set(value)],
+      [
+        `edit() in ${codec}`,
+        async (value) => (await open()).edit((draft) => void Object.assign(draft as object, value)),
+      ],
+      [`a default in ${codec}`, (value) => ConfigWatcher.open(client, "/app", { codec, default: value as never })],
+    ];
+  }),
+  ["SharedValue.set()", (value) => new SharedValue(client, "/app").set(value)],
+  ["SharedValue.edit()", (value) => new SharedValue<Fields>(client, "/app", { initial: {} }).edit(() => value)],
+  ["an initial value", (initial) => new SharedValue(client, "/app", { initial }).get()],
+  ["put()", (value) => new Queue(client, "/queue").put(value)],
+  ["putMany()", (value) => new Queue(client, "/queue").putMany([1, value])],
+  ["register()", (payload) => new ServiceRegistry(client).register({ ...instance, payload })],
+  [
+    "a registration's update()",
+    async (payload) => (await new ServiceRegistry(client).register(instance)).update({ payload }),
+  ],
+])("without a schema, %s", ([, write]) => {
+  test.for([5n, 1234567890123456800n, id])("rejects %o, and names the remedies", async (given) => {
+    await expect(write({ id: given })).rejects.toThrow(remedy);
+  });
+});
+
+describe("without a schema", () => {
+  test.for([new Order(id), { toJSON: () => ({ id }) }])("set() and edit() reject a bigint in %o", async (order) => {
+    await client.create("/app", '{ "n": 1 }');
+    const shared = new SharedValue<Fields>(client, "/app");
+    await expect(shared.set({ order })).rejects.toThrow(remedy);
+    await expect(shared.edit((draft) => void (draft["order"] = order))).rejects.toThrow(remedy);
+  });
+
+  test.for([5n, id])("a tree delivers %o from its default, which is never encoded", async (given) => {
+    await using tree = await ConfigTree.open(client, "/app", { default: { id: given } });
+    expect(tree.value).toEqual({ id: given });
+  });
+
+  test("put() stores the string that toJSON() makes of a bigint", async () => {
+    const queue = new Queue(client, "/queue");
+    await queue.put({ id, toJSON: () => String(id) });
+    expect((await queue.take()).value).toBe(String(id));
+  });
+
+  test("edit() keeps a stored integer that it moves, and rejects its successor", async () => {
+    await client.create("/app", `{"id":${id}}`);
+    const shared = new SharedValue<Fields>(client, "/app");
+    await expect(shared.edit((draft) => void (draft["id"] = id + 2n))).rejects.toThrow(remedy);
+    await shared.edit((draft) => ({ ids: [draft["id"]] }));
+    expect((await shared.get()).value).toEqual({ ids: [id] });
+  });
+
+  test("set() accepts a stored integer, and rejects its successor", async () => {
+    await client.create("/app", `{"id":${id}}`);
+    const shared = new SharedValue<Fields>(client, "/app");
+    await expect(shared.set({ id: id + 2n })).rejects.toThrow(remedy);
+    await shared.set({ ...(await shared.get()).value, n: 1 });
+    expect(await stored()).toBe(`{"id":${id},"n":1}`);
+  });
 });
 
 class Token {
@@ -212,7 +291,7 @@ describe.for<[string, (value: unknown, options: Options) => Promise<unknown>]>([
       await expect(write({ list: [{ part }] }, options)).rejects.toThrow(`list.0.part: ${reason}`);
     });
 
-    test.for([id, 1.7e18, 2 ** 60])("delivers %o unchanged", async (part) => {
+    test.for([1.7e18, 2 ** 60])("delivers %o unchanged", async (part) => {
       expect(await write({ list: [{ part }] }, options)).toEqual({ list: [{ part }] });
     });
   });
@@ -253,12 +332,12 @@ test.for([new Map([[1, 2]]), Object.assign(new Error("failed"), { code: "E402" }
 describe.for([undefined, z.looseObject({ max: z.number() })])("a change of one key (case %#)", (given) => {
   const schema = given as z.ZodType<Fields, Fields>;
 
-  test.for(["edit", "update"] as const)("%s() rejects a bigint that a reader would get as a number", async (method) => {
+  test("edit() rejects a bigint that a reader would get as a number", async () => {
     await client.create("/app", `{"max": ${id}}`);
     await using config = await ConfigWatcher.open(client, "/app", { schema });
     for (const writer of [config, new SharedValue(client, "/app", { schema })]) {
-      await expect(writer[method]((draft) => void (draft["id"] = 1234567890123456800n))).rejects.toThrow("id: ");
-      await writer[method]((draft) => void (draft["n"] = 1));
+      await expect(writer.edit((draft) => void (draft["id"] = 1234567890123456800n))).rejects.toThrow("id: ");
+      await writer.edit((draft) => void (draft["n"] = 1));
     }
     expect((await stored()).match(/\d+/g)).toEqual([`${id}`, "1"]);
   });

@@ -136,7 +136,7 @@ test("set() accepts a Map that the schema derives from an empty object", async (
 
 interface Writer {
   set: Write;
-  update(change: (draft: Record<string, unknown>) => void): Promise<unknown>;
+  edit(change: (draft: Record<string, unknown>) => void): Promise<unknown>;
 }
 
 describe.for<[string, (path: string, options?: object) => Promise<unknown>]>([
@@ -156,15 +156,15 @@ describe.for<[string, (path: string, options?: object) => Promise<unknown>]>([
     await expectRejection(() => writer.set(value), reason);
   });
 
-  test.for(["size", "added"])("update() rejects one that the callback assigns to the key %s", async (key) => {
+  test.for(["size", "added"])("edit() rejects one that the callback assigns to the key %s", async (key) => {
     const writer = (await open(await stored())) as Writer;
-    await expectRejection(() => writer.update((draft) => void (draft[key] = later)), `${key}: is a promise`);
+    await expectRejection(() => writer.edit((draft) => void (draft[key] = later)), `${key}: is a promise`);
   });
 
-  test("update() accepts one that the schema derives", async () => {
+  test("edit() accepts one that the schema derives", async () => {
     const path = await stored();
     const schema = z.object({ size: z.number() }).transform((value) => ({ ...value, ready: later }));
-    await ((await open(path, { schema })) as Writer).update((draft) => void (draft["size"] = 5));
+    await ((await open(path, { schema })) as Writer).edit((draft) => void (draft["size"] = 5));
     expect(JSON.parse(await textAt(path))).toMatchObject({ size: 5 });
   });
 });

@@ -1,6 +1,7 @@
 /**
  * The type of a value after the `json` codec has written and read it. A `Date` is a string, an object with `toJSON()` is
- * the result of that method, a bigint may be a number, and methods are gone. A type that JSON preserves is unchanged.
+ * the result of that method, and methods are gone. A write without a schema rejects a new bigint, and one that
+ * another writer has stored may be read as a number. A type that JSON preserves is unchanged.
  */
 export type JsonForm<Value> = [Parsed<Value>] extends [Value] ? Value : Parsed<Value>;
 

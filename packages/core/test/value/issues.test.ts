@@ -35,6 +35,14 @@ describe.each(Object.entries(schemas))("validation issues from %s", (_, schema) 
     expect(issue?.message.length).toBeGreaterThan(0);
   });
 
+  test.each(["monitoring", "archived", "production", "a number", "string", "must be missing", 10])(
+    "keep their messages if another key has the value %o",
+    async (note) => {
+      for (const value of [{ port: true, mode: "fast", pin: 1 }, { pin: 1 }])
+        expect(await issuesOf({ ...value, note })).toEqual(await issuesOf(value));
+    },
+  );
+
   test("keep the same messages if the value also has an empty string", async () => {
     expect(await issuesOf({ pin: 1, note: "" })).toEqual(await issuesOf({ pin: 1 }));
   });
@@ -53,6 +61,46 @@ test.each([
 ])("safeIssues() withholds a message that quotes a value: %s", (_, message, value) => {
   const [issue] = safeIssues([{ message, path: ["a", { key: "b" }] }], value);
   expect(issue).toEqual({ message: expect.stringContaining("withheld"), path: ["a", "b"] });
+});
+
+const quoting = z.string().refine(() => false, { error: ({ input }) => `${String(input)} is weak` });
+const quotingAll = z.any().refine(() => false, { error: ({ input }) => `${JSON.stringify(input)} is weak` });
+const renamed = (read: (text: string) => string): z.ZodType =>
+  z.preprocess(({ old }: { old: string }) => ({ password: read(old) }), z.object({ password: quoting }));
+const moveInPlace = (value: { old?: string }): object => {
+  Object.assign(value, { password: value.old });
+  delete value.old;
+  return value;
+};
+
+test.each<[string, z.ZodType, unknown, string]>([
+  ["the root", quotingAll, { db: { password: "hunter2" } }, "hunter2"],
+  ["an object", z.object({ db: quotingAll }), { db: { password: "hunter2" } }, "hunter2"],
+  ["a renamed key", renamed(String), { old: "hunter2" }, "hunter2"],
+  ["a renamed key with a short value", renamed(String), { old: "a!7" }, "a!7"],
+  ["a key from a URL", renamed((url) => new URL(url).password), { old: "pg://app:hunter2@db" }, "hunter2"],
+  [
+    "a key that the schema moves",
+    z.preprocess(moveInPlace, z.object({ password: quoting })),
+    { old: "hunter2" },
+    "hunter2",
+  ],
+  [
+    "a key inside a string",
+    z.preprocess((text: string) => ({ a: text.slice(2) }), z.object({ a: quoting })),
+    "xxhunter2",
+    "hunter2",
+  ],
+])("validate() withholds a message that quotes a value, for an issue at %s", async (_, schema, value, secret) => {
+  const shown = JSON.stringify(await new Format<unknown>(json, schema).validate(value));
+  expect(shown).toContain("withheld");
+  expect(shown).not.toContain(secret);
+});
+
+test("safeIssues() withholds only the message of the key whose value it quotes", () => {
+  const issues = ["a", "b"].map((key) => ({ message: "expected a string", path: [key] }));
+  const messages = safeIssues(issues, { a: "spring", b: 5 }).map(({ message }) => message);
+  expect(messages).toEqual([expect.stringContaining("withheld"), "expected a string"]);
 });
 
 test("safeIssues() keeps the message for a circular value", () => {
