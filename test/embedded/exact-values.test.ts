@@ -154,9 +154,9 @@ const remedy = /id: is a bigint.*String\(\).*z\.coerce\.bigint\(\)/;
 
 describe.for<[string, Write]>([
   ...(["json", "yaml", "toml", "properties"] as const).flatMap((codec): [string, Write][] => {
-    const open = async (): Promise<ConfigWatcher<unknown>> => {
+    const open = async (): Promise<ConfigWatcher> => {
       await client.create("/app", texts[codec]);
-      return ConfigWatcher.open(client, "/app", { codec }) as Promise<ConfigWatcher<unknown>>;
+      return ConfigWatcher.open(client, "/app", { codec }) as Promise<ConfigWatcher>;
     };
     return [
       [`set() in ${codec}`, async (value) => (await open()).set(value)],

@@ -36,7 +36,8 @@ const recipes: Record<string, (client: Client) => Promise<unknown[]>> = {
     return await semaphore.run(async () => [await semaphore.holders()]);
   },
   ConfigWatcher: async (client) => {
-    await using config = await ConfigWatcher.open(client, "/r", { default: {}, history: 5, report: true });
+    const schema = z.object({ id: z.coerce.bigint().optional() });
+    await using config = await ConfigWatcher.open(client, "/r", { schema, default: {}, history: 5, report: true });
     const written = await config.set({ id: 2n ** 60n + 1n });
     await eventually(async () => (await config.instances()).length > 0);
     const results = [written, config.version, await config.history(), await config.instances()];
@@ -106,7 +107,8 @@ test.each(Object.entries(recipes))(
 test("a result keeps its bigints, equals its spread, and has the exact digits of its value in JSON", async () => {
   await using server = await EmbeddedServer.start();
   await using client = await connect(server.connectString, { logger: false });
-  const result = await new SharedValue(client, "/r").set({ ids: [2n ** 60n + 1n] });
+  const schema = z.object({ ids: z.array(z.coerce.bigint()) });
+  const result = await new SharedValue(client, "/r", { schema }).set({ ids: [2n ** 60n + 1n] });
   deepStrictEqual(result, { kind: "value", value: { ids: [2n ** 60n + 1n] }, version: 0, mzxid: result.mzxid });
   expect(result.mzxid).toBeTypeOf("bigint");
   expect({ ...result }).not.toHaveProperty("toJSON");

@@ -116,7 +116,12 @@ const cases: Readonly<Record<Documents, readonly Case[]>> = {
       (d) => void (d.b.x = 2),
       "a: &a {x: 1}\nb:\n  <<: *a\n  x: 2\n",
     ],
-    ["a bigint", "id: 1\n", (d) => void (d.id = 9007199254740993n), "id: 9007199254740993\n"],
+    [
+      "a copied bigint",
+      "id: 1\nmax: 9007199254740993\n",
+      (d) => void (d.id = d.max),
+      "id: 9007199254740993\nmax: 9007199254740993\n",
+    ],
     ["a tagged value", "a: !!str 5\n", (d) => void (d.a = 5), "a: 5\n"],
   ],
   toml: [

@@ -59,6 +59,16 @@ test.each([
   expect(JSON.parse(Buffer.from(entry?.data ?? "", "base64").toString())).toMatchObject({ payload });
 });
 
+test("register stores the digits of long integers in --payload", async () => {
+  const fields = '"a":9007199254740993,"b":1234567890123456800';
+  const registering = new Call(["register", "long", "--port", "1", "--id", "one", "--payload", `{${fields}}`], server);
+  await registering.says("registered");
+  const entry = server.snapshot().znodes.find(({ path }) => path === "/services/long/one");
+  registering.interrupt("SIGINT");
+  await registering.result;
+  expect(Buffer.from(entry?.data ?? "", "base64").toString()).toContain(fields);
+});
+
 test("register unregisters the instance before it signals the command", async () => {
   skipWithout("POSIX commands");
   const isThere = (): boolean => server.snapshot().znodes.some(({ path }) => path === "/services/leaving/one");
