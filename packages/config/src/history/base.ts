@@ -11,7 +11,6 @@ export interface HistoryOptions {
   readonly head: string;
   /** How many versions to keep, including the current one. */
   readonly keep: number | "stored";
-  readonly author: string | undefined;
 }
 
 /** The znode and its history, as they were read. */
