@@ -31,5 +31,8 @@ export function withoutStoredBigints<Part extends Leaf>(parts: readonly Part[], 
 export function mayHaveBigint(value: unknown): boolean {
   if (typeof value !== "object" || value === null) return isBigint(value);
   if (!isPlainData(value)) return !types.isDate(value) && !ArrayBuffer.isView(value);
-  return hasToJson(value) || (Array.isArray(value) ? value : Object.values(value)).some(mayHaveBigint);
+  if (hasToJson(value)) return true;
+  if (Array.isArray(value)) return value.some(mayHaveBigint);
+  // Object.values() is much slower for a large object.
+  return Object.keys(value).some((key) => mayHaveBigint(Reflect.get(value, key)));
 }
