@@ -25,9 +25,8 @@ export function wantedVersion(reference: VersionReference, path: string): Wanted
   if (typeof reference === "bigint") return { mzxid: reference };
   if (typeof reference === "string")
     return { ...versionStampOf("version", { mzxid: reference }, context), isString: true };
-  if (isReference(reference)) return versionStampOf("version", reference, context);
-  const message = `rollback ${path}: version must be an integer, an mzxid or a version object, got ${describeValue(reference)}`;
-  throw new InvalidArgumentError(message, context);
+  if (isReference(reference) && "mzxid" in reference) return versionStampOf("version", reference, context);
+  throw new InvalidArgumentError(invalidReference(path, reference), context);
 }
 
 /** @throws InvalidArgumentError if the caller may mean more than one version */
@@ -40,7 +39,7 @@ export function findVersion(versions: readonly Version[], wanted: WantedVersion,
     throw new InvalidArgumentError(message, context);
   }
   if (wanted.isString === true && versions.some(({ version }) => BigInt(version) === wanted.mzxid)) {
-    const message = `rollback ${path}: the string "${wanted.mzxid}" may be a version number or an mzxid; pass a number, a bigint or the version object`;
+    const message = `${invalidReference(path, String(wanted.mzxid))}, which may be a version number or an mzxid`;
     throw new InvalidArgumentError(message, context);
   }
   return matching.at(-1);
@@ -49,4 +48,8 @@ export function findVersion(versions: readonly Version[], wanted: WantedVersion,
 /** An imported history has the zxids of another ensemble, which can repeat here. So both fields must match. */
 export function matches({ version, mzxid }: Version, wanted: WantedVersion): boolean {
   return version === (wanted.version ?? version) && (wanted.mzxid === undefined || mzxid === String(wanted.mzxid));
+}
+
+function invalidReference(path: string, given: unknown): string {
+  return `rollback ${path}: version must be an integer, an mzxid as a bigint, or a version object, got ${describeValue(given)}`;
 }
