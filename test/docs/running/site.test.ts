@@ -93,7 +93,7 @@ test.runIf(hasChromium)(
     expect((await search("mutex.acquire"))[0]).toBe("classes/_quorate_lock.Mutex.html#acquire");
     expect((await search("LEASE_LOST"))[0]).toBe("manual/reference/errors.html#lease_lost");
     expect(await search("encryption")).toContain("manual/recipes/secrets.html#encrypted-values");
-    expect((await search("graceful shutdown"))[0]).toBe("manual/concepts/cancellation.html#graceful-shutdown");
+    expect((await search("graceful shutdown"))[0]).toBe("manual/concepts/shutdown.html");
     const fencing = await search("fencing");
     expect(fencing[0]).toBe("manual/recipes/fencing.html");
     expect(fencing.slice(0, 10)).toEqual(Array(10).fill(expect.stringMatching(/^manual\//)));

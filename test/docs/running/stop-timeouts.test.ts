@@ -1,4 +1,4 @@
-/** Reads the figures of "How long a stop waits" from the manual, and measures each one in virtual time. */
+/** Reads the figures of a shutdown's timetable from the manual, and measures each one in virtual time. */
 import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { Module } from "@nestjs/common";
@@ -18,16 +18,30 @@ import { inVirtualTime } from "../../sweep/support/virtual-time.ts";
 const read = (page: string): string => readFileSync(`docs/${page}.md`, "utf8").replace(/\[(.*?)\]\(.*?\)/g, "$1");
 const figure = (text: string, pattern: RegExp): number => Number(pattern.exec(text)?.[1]?.replace(/[_,]/g, ""));
 
-const section = /## How long a stop waits([^#]*)/.exec(read("concepts/cancellation"))?.[1] ?? "";
-const rows = (section.match(/^\|.*/gm) ?? []).slice(2).map((line) => {
-  const [, who, what, limit = "", , raise = ""] = line.split("|").map((cell) => cell.trim());
+const section = /## The timetable([^#]*)/.exec(read("concepts/shutdown"))?.[1] ?? "";
+const cancellation = read("concepts/cancellation");
+const timetable = (section.match(/^\|.*/gm) ?? []).slice(2).map((line) => {
+  const [, limit = "", what, , raise = ""] = line.split("|").map((cell) => cell.trim());
   return {
-    name: `${who} waits for ${what}`.replaceAll("`", ""),
+    name: `shutdown() waits for ${what}`,
     seconds: figure(limit, /^(\d+) s$/),
-    option: /`(\w+)`/.exec(raise)?.[1] ?? "",
+    option: "timeoutMs",
     marginSeconds: figure(raise, /(\d+) s more/) || 0,
   };
 });
+const otherStops = [
+  ["drain() waits for jobs, leaders and shards", figure(cancellation, /times out after (\d+) s/), "timeoutMs"],
+  ["close() waits for a server to end the session", figure(cancellation, /up to (\d+) s for a server/), "timeoutMs"],
+  [
+    "the NestJS module waits for jobs, leaders, shards and locks",
+    figure(read("operating/frameworks"), /`shutdownTimeoutMs`, (\d+) s by default/),
+    "shutdownTimeoutMs",
+  ],
+] as const;
+const rows = [
+  ...timetable,
+  ...otherStops.map(([name, seconds, option]) => ({ name, seconds, option, marginSeconds: 0 })),
+];
 
 type Options = Readonly<Record<string, number>>;
 type Run = (client: Client, work: () => Promise<never>, options: Options) => Promise<unknown>;
@@ -123,6 +137,23 @@ const waits: Readonly<Record<string, readonly Wait[]>> = {
       return secondsUntil(client.shutdown({ ...options, httpServers: [{ server: http, close: () => cut }] }));
     },
   ],
+  "shutdown() waits for holders before the close hooks": [
+    async (server, options) => {
+      const client = await open(server);
+      await start(
+        (_, work) => new Mutex(client, "/work").run(({ signal }) => (signal.throwIfAborted(), work())),
+        client,
+      );
+      const http = createServer();
+      const hook = new Promise<void>((resolve) => {
+        const close = () => new Promise((closed) => http.close(closed)).then(() => resolve());
+        void client.shutdown({ ...options, httpServers: [{ server: http, close }] });
+      });
+      const seconds = await secondsUntil(hook);
+      await client.shutdown();
+      return seconds;
+    },
+  ],
   "shutdown() waits for locks and taken items": [lock, takenItem].map((run) => stopping("shutdown", run)),
   "shutdown() waits for all of its steps": [
     async (server, options) => {
@@ -142,8 +173,8 @@ const waits: Readonly<Record<string, readonly Wait[]>> = {
   "the NestJS module waits for jobs, leaders, shards and locks": [...loops, lock].map(inNest),
 };
 
-test("the table of stops lists exactly the waits that are measured", () => {
-  expect(rows.map(({ name }) => name)).toEqual(Object.keys(waits));
+test("the manual lists exactly the waits that are measured", () => {
+  expect(rows.map(({ name }) => name).sort()).toEqual(Object.keys(waits).sort());
 });
 
 describe.for(rows.map((row) => [row.name, row] as const))("%s", ([name, { seconds, option, marginSeconds }]) => {
@@ -151,7 +182,7 @@ describe.for(rows.map((row) => [row.name, row] as const))("%s", ([name, { second
     for (const wait of waits[name] ?? []) await expectWait(wait, {}, seconds);
   });
 
-  test(`for twice as long if ${option} is raised as the table says`, async () => {
+  test(`for twice as long if ${option} is raised as the manual says`, async () => {
     const options = { [option]: (2 * seconds + marginSeconds) * 1_000 };
     for (const wait of waits[name] ?? []) await expectWait(wait, options, 2 * seconds);
   });
@@ -165,36 +196,17 @@ test("the example's timeout gives a leader and a shard the time that it states",
   }
 });
 
-test("a close hook waits for a lock for the stated time, and longer if timeoutMs is raised as stated", async () => {
-  const wait: Wait = async (server, options) => {
-    const client = await open(server);
-    await start(lock, client);
-    // A listening server makes the drain take its default of 5 s.
-    const http = Object.defineProperty(createServer(), "listening", { value: true });
-    const hook = new Promise<void>((resolve) => {
-      void client.shutdown({ ...options, httpServers: [{ server: http, close: async () => resolve() }] });
-    });
-    const seconds = await secondsUntil(hook);
-    await client.shutdown();
-    return seconds;
-  };
-  const page = read("concepts/cancellation").replace(/\s+/g, " ");
-  const seconds = figure(page, /hooks wait at most until (\d+) s/);
-  await expectWait(wait, {}, seconds);
-  await expectWait(wait, { timeoutMs: 28_000 + 20_000 * figure(page, /add (\d+) s to `timeoutMs`/) }, seconds + 20);
-});
-
 test("close() waits for the stated time if the write of a snapshot file hangs", async () => {
   void trackFileWrite(new Promise((resolve) => onTestFinished(() => resolve())));
   const wait: Wait = async (server) => secondsUntil((await open(server)).close());
-  await expectWait(wait, {}, figure(section, /(\d+) s for snapshot files/));
+  await expectWait(wait, {}, figure(cancellation, /(\d+) s for snapshot files/));
 });
 
 test.for([
   ["recipes/leader", /gives the callback (\d+) s/, "shutdown() waits for jobs"],
-  ["operating/service", /gives up after (\d+) s/, "shutdown() waits for all"],
-  ["concepts/cancellation", /`shutdown\(\)` +\| (\d+) s/, "shutdown() waits for all"],
-  ["concepts/cancellation", /^\| `timeoutMs` +\| (\d+),000/m, "shutdown() waits for all"],
-] as const)("%s.md agrees with the table of stops in %s", ([page, pattern, row]) => {
+  ["recipes/shards", /gives the callback (\d+) s/, "shutdown() waits for jobs"],
+  ["concepts/shutdown", /(\d+) s for `shutdown\(\)`/, "shutdown() waits for all"],
+  ["concepts/shutdown", /^\| `timeoutMs` +\| (\d+),000/m, "shutdown() waits for all"],
+] as const)("%s.md agrees with the timetable in %s", ([page, pattern, row]) => {
   expect(figure(read(page), pattern)).toBe(rows.find(({ name }) => name.startsWith(row))?.seconds);
 });
