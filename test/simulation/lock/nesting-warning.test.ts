@@ -29,7 +29,9 @@ describe.for(Object.entries(kinds))("a second object of %s", ([, create]) => {
         await sleep(2_900);
         expect(warnings).toEqual([]);
         await sleep(200);
-        expect(warnings).toEqual([expect.stringMatching(/^lock \/orders\/7: .*only calls on the same object/)]);
+        expect(warnings).toEqual([
+          expect.stringMatching(/^lock \/orders\/7: .*only calls on the same object.*reentrant: true/),
+        ]);
         await sleep(60_000);
         expect(warnings).toHaveLength(1);
       }),

@@ -1,3 +1,4 @@
+import { EventEmitter } from "node:events";
 import { type Client } from "@quorate/core";
 import { ReadWriteLock, type ReadWriteLockOptions, runAsOwner } from "@quorate/lock";
 import { expect, onTestFinished, test, vi } from "vitest";
@@ -5,10 +6,12 @@ import { useLockFixture } from "../../support/recipes/lock-fixture.ts";
 import { sleep } from "../../support/sleep.ts";
 
 let client: Client;
+let otherClient: Client;
 let path: string;
 
 useLockFixture((scene) => {
   client = scene.one;
+  otherClient = scene.two;
   path = `${scene.root}/lock`;
 });
 
@@ -37,32 +40,47 @@ test.each([
   expect(events).toEqual(["first", "second"]);
 });
 
-test.each(["acquire", "tryAcquire"] as const)("a nested write.%s() rejects, and names reentrant", async (method) => {
+test.each<[string, (write: ReadWriteLock["write"]) => Promise<unknown>]>([
+  ["write.tryAcquire()", (write) => write.tryAcquire()],
+  ["write.run() with timeoutMs: 0", (write) => write.run(done, { timeoutMs: 0 })],
+])("a nested %s rejects, and names reentrant", async (_, call) => {
   const lock = lockWith();
-  await expect(lock.write.run(() => lock.write[method]())).rejects.toMatchObject(namesOption);
+  await expect(lock.write.run(() => call(lock.write))).rejects.toMatchObject(namesOption);
   expect([await lock.holders(), await lock.queue()]).toEqual([[], []]);
 });
 
-const ignore = (): void => {};
-
-test.each<[string, (call: Promise<unknown>) => Promise<unknown>, number]>([
-  ["catch()", (call) => call.catch(ignore), 0],
-  ["then()", (call) => call.then((value) => value).catch(ignore), 1],
-  ["then() and a bound function", (call) => call.then(ignore.bind(undefined)), 1],
-  ["finally()", (call) => call.finally(ignore), 1],
-])("a nested write.run() with only %s runs after a slow writer", async (_, handle, warnings) => {
-  const { write } = lockWith();
-  const [followUp, warn] = [vi.fn(), vi.spyOn(client.logger, "warn").mockImplementation(ignore)];
+/** Collects the client's warnings until the test ends. */
+function captureLog(): string[] {
+  const warnings: string[] = [];
+  const warn = vi.spyOn(client.logger, "warn").mockImplementation((message) => void warnings.push(message));
   onTestFinished(() => warn.mockRestore());
-  const { second } = await write.run(async () => {
-    const handled = handle(write.run(followUp));
-    await sleep(10_000);
-    expect(followUp).not.toHaveBeenCalled();
-    return { second: handled };
-  });
-  await second;
-  expect([followUp.mock.calls.length, warn.mock.calls.length]).toEqual([1, warnings]);
-});
+  return warnings;
+}
+
+const warning = expect.stringMatching(/^write lock \S+ is held by the call's own caller; .*set reentrant: true/);
+
+test.each([
+  { holdMs: 2_000, reentrant: undefined, expected: [] },
+  { holdMs: 4_000, reentrant: undefined, expected: [warning] },
+  { holdMs: 10_000, reentrant: undefined, expected: [warning] },
+  { holdMs: 4_000, reentrant: false, expected: [] },
+])(
+  "a write.run() that a listener awaits runs after a writer of $holdMs ms, with reentrant $reentrant",
+  async ({ holdMs, reentrant, expected }) => {
+    const { write } = lockWith({ reentrant });
+    const [warnings, events, followUp] = [captureLog(), new EventEmitter(), vi.fn(done)];
+    const listened = new Promise((resolve) => {
+      const listener = async (): Promise<string> => await write.run(followUp);
+      events.on("changed", () => resolve(listener()));
+    });
+    await write.run(async () => {
+      events.emit("changed");
+      await Promise.race([sleep(holdMs), listened]);
+      expect(followUp).not.toHaveBeenCalled();
+    });
+    expect([await listened, warnings]).toEqual(["done", expected]);
+  },
+);
 
 test("a nested write.acquire() that is awaited only after its slow writer has ended gets the lock", async () => {
   const { write } = lockWith();
@@ -74,31 +92,25 @@ test("a nested write.acquire() that is awaited only after its slow writer has en
   await (await acquiring).release();
 });
 
-test.each<[string, (call: Promise<unknown>) => Promise<unknown>]>([
-  ["directly", (call) => call],
-  [
-    "through both callbacks of then(), as RxJS does",
-    (call) =>
-      new Promise((resolve, reject) => {
-        call.then((value) => resolve(value), reject);
-      }),
-  ],
-  [
-    "after then(), catch() and finally()",
-    (call) =>
-      call
-        .then(done)
-        .catch((error) => Promise.reject(error))
-        .finally(ignore),
-  ],
-  ["in Promise.all()", (call) => Promise.all([call, sleep(1)])],
-  ["in Promise.race()", (call) => Promise.race([call, new Promise(ignore)])],
-  ["through new Promise()", (call) => new Promise((resolve, reject) => void call.then(resolve, reject))],
-  ["only after 10 s", (call) => sleep(10_000).then(() => call)],
-])("a nested write.run() rejects if its writer awaits it %s", async (_, wait) => {
-  const lock = lockWith();
-  await expect(lock.write.run(() => wait(lock.write.run(done)))).rejects.toMatchObject(namesOption);
-  expect([await lock.holders(), await lock.queue()]).toEqual([[], []]);
+test.each<[string, (write: ReadWriteLock["write"], options: { timeoutMs: number }) => Promise<unknown>]>([
+  ["run", (write, options) => write.run(done, options)],
+  ["acquire", (write, options) => write.acquire(options)],
+])("a nested write.%s() that its writer awaits warns once, and rejects at its timeout", async (_, call) => {
+  const [lock, warnings] = [lockWith(), captureLog()];
+  const running = lock.write.run(() => call(lock.write, { timeoutMs: 10_000 }));
+  await expect(running).rejects.toMatchObject({ code: "TIMEOUT", message: expect.stringContaining("reentrant") });
+  expect([warnings, await lock.holders(), await lock.queue()]).toEqual([[warning], [], []]);
+});
+
+test("a nested write does not warn if its writer has released the lock to another client", async () => {
+  const [{ write }, warnings] = [lockWith(), captureLog()];
+  const running = write.run(async (lease) => {
+    const other = new ReadWriteLock(otherClient, path).write.run(() => sleep(5_000));
+    await sleep(500);
+    await Promise.all([write.run(done), lease.release(), other]);
+  });
+  await expect(running).rejects.toMatchObject({ reason: "released" });
+  expect(warnings).toEqual([]);
 });
 
 test("a nested write.run() rejects with AbortedError when its signal aborts", async () => {
