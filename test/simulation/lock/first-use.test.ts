@@ -1,5 +1,6 @@
 /** What the check for unlisted znodes costs a connection that uses an existing directory for the first time. */
 import { type Client, connect, wireDriver } from "@quorate/core";
+import { LeaderLatch } from "@quorate/leader";
 import { Mutex, Semaphore } from "@quorate/lock";
 import { Schedule } from "@quorate/schedule";
 import { WorkerId } from "@quorate/sync";
@@ -85,26 +86,56 @@ test("a waiter above a nested lock asks the leader one question, during its wait
   }));
 
 test.for([
-  { kind: "mutex", lockOf: mutex },
-  { kind: "semaphore", lockOf: (client: Client) => new Semaphore(client, "/l", { limit: 1 }) },
-])("five waiters of a $kind that have reconnected ask at most one question after the release", ({ lockOf }) =>
-  simulate(runs(1), async (world) => {
-    const { connectString } = world.ensemble();
-    const [first, second] = connectString.split(",") as [string, string];
-    const admin = await connect(connectString);
-    await (await lockOf(admin).acquire()).release();
-    const lease = await lockOf(admin).acquire();
-    const sent: string[] = [];
-    const clients = await connectDistant(first, 5, sent);
-    const passing = Promise.all(clients.map(async (client) => (await lockOf(client).acquire()).release()));
-    await sleep(2_000);
-    for (const client of clients) client.setServers(second);
-    await sleep(5_000);
-    sent.length = 0;
-    await Promise.all([lease.release(), passing]);
-    expect(countQuestions(sent)).toBeLessThanOrEqual(1);
-  }),
+  { kind: "mutex", lockOf: mutex, maxQuestions: 5 },
+  { kind: "semaphore", lockOf: (client: Client) => new Semaphore(client, "/l", { limit: 1 }), maxQuestions: 10 },
+])(
+  "five idle waiters of a $kind check their directory in their turn, and not after a reconnect",
+  ({ lockOf, maxQuestions }) =>
+    simulate(runs(1), async (world) => {
+      const { connectString } = world.ensemble();
+      const [first, second] = connectString.split(",") as [string, string];
+      const admin = await connect(connectString);
+      await (await lockOf(admin).acquire()).release();
+      const lease = await lockOf(admin).acquire();
+      const sent: string[] = [];
+      const clients = await connectDistant(first, 5, sent);
+      const passing = Promise.all(clients.map(async (client) => (await lockOf(client).acquire()).release()));
+      await sleep(2_000);
+      sent.length = 0;
+      for (const client of clients) client.setServers(second);
+      await sleep(5_000);
+      // The first waiter of a semaphore counts the permits again.
+      expect(sent).toEqual(lockOf === mutex ? [] : ["getChildren"]);
+      // Each waiter checks in its turn instead, once for each directory.
+      await Promise.all([lease.release(), passing]);
+      expect(countQuestions(sent)).toBeGreaterThan(0);
+      expect(countQuestions(sent)).toBeLessThanOrEqual(maxQuestions);
+    }),
 );
+
+test("20 standbys of an election send no listing and no write while the servers restart one by one", () =>
+  simulate(runs(1), async (world) => {
+    const ensemble = world.ensemble();
+    const stand = (client: Client): void => {
+      new LeaderLatch(client, "/l").run((term) => term.ended).catch(() => {});
+    };
+    const [former, leader] = [await connect(ensemble.connectString), await connect(ensemble.connectString)];
+    for (const client of [former, leader]) {
+      stand(client);
+      await sleep(1_000);
+    }
+    await former.shutdown();
+    const sent: string[] = [];
+    for (const client of await connectDistant(ensemble.connectString, 20, sent)) stand(client);
+    await sleep(20_000);
+    sent.length = 0;
+    for (const id of [1, 2, 3]) {
+      ensemble.restart(id);
+      await sleep(8_000);
+    }
+    expect(sent.filter((op) => op !== "getData")).toEqual([]);
+    expect(sent.length).toBeLessThanOrEqual(3 * 20);
+  }));
 
 test("calls that time out in a queue that is too long to check poll its directory only once", () =>
   simulate(runs(1), async (world) => {
