@@ -7,7 +7,12 @@ import { LeaderLatch, type Term } from "../src/index.ts";
 
 const intervalMs = 1_000;
 const warnings: string[] = [];
-const opened = clientForEach({ logger: testLogger({ warn: (message: string) => void warnings.push(message) }) });
+// The fake driver does not respond to pings, so the session must outlast the longest wait of a test.
+const opened = clientForEach({
+  sessionTimeoutMs: 600_000,
+
+  logger: testLogger({ warn: (message: string) => void warnings.push(message) }),
+});
 const check = vi.fn<() => boolean>();
 let latch: LeaderLatch;
 
@@ -68,6 +73,42 @@ describe("a latch with a healthCheck", () => {
     expect([terms.length, latch.isLeader]).toEqual([2, true]);
     finish();
     expect(await served(running.promise)).toBe("result");
+  });
+
+  it("hands over 30 s after a failed check if the callback hangs, and logs each step", async () => {
+    await startRun();
+    await setHealthy(false);
+    await serve(28_000);
+    expect(contenders()).toHaveLength(1);
+    await serve(2_000);
+    await serve();
+    expect(contenders()).toEqual([]);
+    expect(warnings).toEqual([
+      expect.stringContaining("returned false; it withdraws from the election until the check passes"),
+      expect.stringContaining("did not stop within 30000 ms; releasing its lease"),
+    ]);
+  });
+
+  it.each([60_000, Number.POSITIVE_INFINITY])(
+    "waits longer after a failed check with drainTimeoutMs %d",
+    async (drainTimeoutMs) => {
+      latch = new LeaderLatch(opened.client, "/l", { healthCheck: { check, intervalMs }, drainTimeoutMs });
+      const { finish } = await startRun();
+      await setHealthy(false);
+      await serve(45_000);
+      await serve();
+      expect(contenders()).toHaveLength(1);
+      finish();
+    },
+  );
+
+  it("waits longer than 30 s for the callback after resign()", async () => {
+    const { finish } = await startRun();
+    await served(latch.resign());
+    await serve(45_000);
+    await serve();
+    expect(contenders()).toHaveLength(1);
+    finish();
   });
 
   it("leaves the wait queue while the check fails", async () => {

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import { flushMicrotasks } from "../../../../test/support/fake/turns.ts";
 import { testLogger } from "../../../../test/support/logger.ts";
-import { safeLogger } from "../../src/diagnostics/logger.ts";
+import { safeLogger, silentLogger } from "../../src/diagnostics/logger.ts";
 import {
   type HealthCheckOptions,
   type HealthCheckResult,
@@ -10,6 +10,7 @@ import {
 
 let gate: HealthGate | undefined;
 let changes: (boolean | undefined)[];
+const defaults = { path: "/a", onChange: () => {}, logger: silentLogger };
 
 beforeEach(() => {
   vi.useFakeTimers();
@@ -24,7 +25,7 @@ afterEach(async () => {
 });
 
 async function open(check: HealthCheckOptions["check"], options: Partial<HealthCheckOptions> = {}): Promise<void> {
-  gate = new HealthGate({ check, ...options }, () => changes.push(gate?.isHealthy));
+  gate = new HealthGate({ check, ...options }, { ...defaults, onChange: () => changes.push(gate?.isHealthy) });
   await flushMicrotasks();
 }
 
@@ -75,9 +76,9 @@ describe("HealthGate", () => {
     const check = (): void => {
       if (isBroken) throw error;
     };
-    gate = new HealthGate({ check, intervalMs: 100 }, () => {}, logger);
+    gate = new HealthGate({ check, intervalMs: 100 }, { ...defaults, logger });
     await vi.advanceTimersByTimeAsync(300);
-    expect(warnings).toEqual([[expect.stringContaining("the health check of the node failed"), { error }]]);
+    expect(warnings).toEqual([[expect.stringContaining("the health check of /a failed"), { error }]]);
     isBroken = false;
     await vi.advanceTimersByTimeAsync(100);
     isBroken = true;
@@ -92,7 +93,7 @@ describe("HealthGate", () => {
     const check = (): never => {
       throw errors[Math.min(count++, 2)] as Error;
     };
-    gate = new HealthGate(check, () => {}, logger);
+    gate = new HealthGate(check, { ...defaults, logger });
     await vi.advanceTimersByTimeAsync(60_000);
     expect(logger.warn).toHaveBeenCalledTimes(2);
     await vi.advanceTimersByTimeAsync(600_000);
@@ -122,7 +123,7 @@ describe("HealthGate", () => {
       const logger = testLogger({ warn: (message: string) => warnings.push(message) });
       let count = 0;
       const check = (): boolean | Promise<boolean> => checks[steps[count++] ?? "passes"]();
-      gate = new HealthGate({ check, failureThreshold }, () => {}, logger, undefined, "/a");
+      gate = new HealthGate({ check, failureThreshold }, { ...defaults, logger });
       await vi.advanceTimersByTimeAsync(30_000);
       expect(warnings).toEqual(expected);
     },
@@ -132,7 +133,12 @@ describe("HealthGate", () => {
     const logger = testLogger({ warn: vi.fn<(message: string) => void>() });
     let history: HealthGate["history"] | undefined;
     for (let count = 0; count < 2; count++) {
-      gate = new HealthGate(checks[name], () => {}, safeLogger(logger), history, "/a%3Ftoken%3Dsecret");
+      gate = new HealthGate(checks[name], {
+        ...defaults,
+        logger: safeLogger(logger),
+        history,
+        path: "/a%3Ftoken%3Dsecret",
+      });
       await vi.advanceTimersByTimeAsync(0);
       gate.stop();
       ({ history } = gate);
@@ -189,14 +195,14 @@ describe("HealthGate", () => {
       { timeoutMs: Number.NaN },
       { timeoutMs: "1" },
     ]) {
-      expect(() => new HealthGate({ check, ...times } as HealthCheckOptions, () => {})).toThrow(
+      expect(() => new HealthGate({ check, ...times } as HealthCheckOptions, defaults)).toThrow(
         expect.objectContaining({ code: "INVALID_ARGUMENT" }),
       );
     }
   });
 
   it("throws INVALID_ARGUMENT if check is not a function", () => {
-    expect(() => new HealthGate({} as HealthCheckOptions, () => {})).toThrow(
+    expect(() => new HealthGate({} as HealthCheckOptions, defaults)).toThrow(
       expect.objectContaining({ code: "INVALID_ARGUMENT" }),
     );
   });
