@@ -1,6 +1,7 @@
 import { spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { readFile, writeFile } from "node:fs/promises";
+import { createServer as createHttpServer } from "node:http";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { join } from "node:path";
 import { connect } from "@quorate/core";
@@ -171,9 +172,6 @@ test("lock stops the worker before the release if a signal has ended only the sc
 const workerOf = ({ argv }: { readonly argv: readonly string[] }): string =>
   `"${process.execPath}" worker.cjs ${argv[2]}`;
 
-/** Runs for longer than a job needs to remember a process. */
-const outlastScans = "sleep 2";
-
 /** Deletes the znode of the only holder. */
 async function deleteHolder(path: string, servers = options.connect): Promise<void> {
   await using client = await connect(servers);
@@ -184,7 +182,7 @@ test.each([
   ["kill 0", 143],
   ["exit 124", 124],
   ["exit 137", 137],
-])("lock holds the lock until the worker has finished, without SIGKILL, after '%s'", async (end, status) => {
+])("lock lets the worker finish under the lock, regardless of --kill-after, after '%s'", async (end, status) => {
   await using client = await connect(options.connect);
   const job = await createJob();
   const path = `/ended-${status}`;
@@ -198,18 +196,39 @@ test.each([
   expect(await running.result).toMatchObject({ status, stdout: expect.stringContaining("got SIGTERM") });
 });
 
-test.skipIf(!platformHas("/proc")).each([
-  ["has fired", "timeout 3", "wait"],
-  ["has fired with --foreground", "timeout --foreground 3", "wait"],
-  ["has passed on status 124 without firing", "timeout 300", `${outlastScans}; exit 124`],
-])("a worker under lock gets one SIGTERM after timeout %s", async (_, timeout, end) => {
+test.skipIf(!platformHas("/proc"))(
+  "lock signals and awaits a worker after timeout --foreground has fired",
+  async () => {
+    const job = await createJob();
+    const argv = ["timeout", "--foreground", "300", "sh", "-c", `${workerOf(job)} & read line; kill -ALRM $PPID; wait`];
+    await using running = new QuorateProcess(["lock", "/foreground", "--", ...argv], { ...options, isTypedTo: true });
+    using worker = await job.started();
+    running.type("\n");
+    await running.waitForOutput(waiting);
+    worker.finish();
+    expect(await running.result).toMatchObject({ status: 124, stdout: "got SIGTERM\n" });
+  },
+);
+
+test("lead keeps its job and its lease after a failed health check, and applies --kill-after after a loss", async () => {
+  let status = 200;
+  await using http = createHttpServer((_request, response) => response.writeHead(status).end());
+  await once(http.listen(0, "127.0.0.1"), "listening");
+  const url = `http://127.0.0.1:${(http.address() as AddressInfo).port}/`;
+  const flags = ["--health-url", url, "--health-interval", "20ms", "--kill-after", "1ms"];
+  await using client = await connect(options.connect);
   const job = await createJob();
-  const argv = [...timeout.split(" "), "sh", "-c", `${workerOf(job)} & ${end}`];
-  await using running = new QuorateProcess(["lock", "/one-signal", "--", ...argv], options);
+  await using running = new QuorateProcess(["lead", "/unhealthy", ...flags, "--", ...job.argv], options);
   using worker = await job.started();
-  await running.waitForOutput(waiting);
-  worker.finish();
-  expect(await running.result).toMatchObject({ status: 124, stdout: "got SIGTERM\n" });
+  status = 503;
+  await running.waitForOutput("got SIGTERM");
+  // Only a worker that has outlived --kill-after can report this signal.
+  running.kill("SIGHUP");
+  await running.waitForOutput("got SIGHUP");
+  expect(await contendersAt(client, "/unhealthy")).toHaveLength(1);
+  await deleteHolder("/unhealthy");
+  await worker.exited;
+  expect(await running.result).toMatchObject({ status: 129 });
 });
 
 test("lock does not wait for a background process if the command exits with 255, as ssh does", async () => {
@@ -302,32 +321,6 @@ describe.skipIf(!platformHas("/proc"))("a worker in another session", () => {
     expect(await running.result).toMatchObject({ stdout: "started\n" });
   });
 
-  test("lock leaves no worker of a nested lock running after SIGKILL, if a signal has ended its script", async () => {
-    const job = await createJob();
-    const script = `${workerOf(job)} & ${outlastScans}; kill $$`;
-    await using running = lock("/crash", `"${process.execPath}" "${bin}" lock /crash-inner -- sh -c '${script}'`);
-    using worker = await job.started();
-    await running.waitForOutput(waiting);
-    running.kill("SIGKILL");
-    await worker.exited;
-    expect(await running.result).toMatchObject({ status: "SIGKILL" });
-  });
-
-  test.each([
-    ["register", "$PPID"],
-    ["its script", "$$"],
-  ])("lead stops and awaits the server of a nested register after SIGKILL of %s", async (_, pid) => {
-    const job = await createJob();
-    const script = `${workerOf(job)} & ${outlastScans}; kill -KILL ${pid}`;
-    const inner = [process.execPath, bin, "register", "killed", "--", "sh", "-c", script];
-    await using running = new QuorateProcess(["lead", "/register", "--", ...inner], options);
-    using worker = await job.started();
-    await running.waitForOutput("got SIGTERM");
-    await running.waitForOutput(waiting);
-    worker.finish();
-    expect(await running.result).toMatchObject({ status: 137 });
-  });
-
   const asNobody = ["nobody", "-s", "/bin/sh", "-c"];
 
   test.skipIf(process.getuid?.() !== 0 || spawnSync("su", [...asNobody, "true"]).status !== 0)(
@@ -342,9 +335,12 @@ describe.skipIf(!platformHas("/proc"))("a worker in another session", () => {
     },
   );
 
-  test("lock leaves it running if setsid -f has started it", async () => {
+  test.each([
+    ["setsid -f", (worker: string) => `setsid -f ${worker}`],
+    ["a launcher that waits for it", (worker: string) => `sh -c 'setsid ${worker} & sleep 1'`],
+  ])("lock leaves it running as a daemon if %s has started it", async (_, launch) => {
     const job = await createJob();
-    await using running = lock("/daemon", `setsid -f ${workerOf(job)} >/dev/null 2>&1; echo started; sleep 300`);
+    await using running = lock("/daemon", `${launch(workerOf(job))} >/dev/null 2>&1; echo started; sleep 300`);
     using _worker = await job.started();
     await running.waitForOutput("started");
     running.kill("SIGTERM");
@@ -472,16 +468,16 @@ describe.skipIf(!isInstalled("script") || !platformHas("/proc"))("on a terminal"
     expect(await running.result).toMatchObject({ status: 131 });
   });
 
-  test.each(["SIGINT", "SIGTERM"])("lock does not repeat a %s that timeout has forwarded", async (signal) => {
+  test.each(["SIGINT", "SIGTERM"])("lock awaits a worker under timeout after %s", async (signal) => {
     const job = await createJob();
     await writeFile(join(options.cwd, "timeout.sh"), `echo "parent $PPID."; exec timeout 300 ${job.argv.join(" ")}`);
-    await using running = onTerminal("lock /timeout-once -- sh timeout.sh");
+    await using running = onTerminal("lock /timeout-signal -- sh timeout.sh");
     using worker = await job.started();
     if (signal === "SIGINT") running.type("\x03");
     else process.kill(await parentOf(running), signal);
     await running.waitForOutput(waiting);
     worker.finish();
-    expect((await running.result).stdout.match(/got \w+/g)).toEqual([`got ${signal}`]);
+    expect((await running.result).stdout).toContain(`got ${signal}`);
   });
 
   test("lock forwards Ctrl-C to timeout while its script waits for it", async () => {
@@ -492,18 +488,6 @@ describe.skipIf(!isInstalled("script") || !platformHas("/proc"))("on a terminal"
     await running.waitForOutput("got SIGINT");
     worker.finish();
     expect(await running.result).toMatchObject({ status: 7 });
-  });
-
-  test("lock stops a worker in another session whose parent has exited on Ctrl-C", async () => {
-    const job = await createJob();
-    const script = `setsid ${workerOf(job)} & ${outlastScans}; echo ready; wait`;
-    await using running = onTerminal(`lock /detached -- sh -c '${script}'`);
-    using worker = await job.started();
-    await running.waitForOutput("ready");
-    running.type("\x03");
-    await running.waitForOutput("got SIGTERM");
-    worker.finish();
-    expect(await running.result).toMatchObject({ status: 130 });
   });
 
   test("lock waits for the worker of a script that timeout has ended", async () => {

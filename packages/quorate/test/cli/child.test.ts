@@ -78,6 +78,51 @@ test("runChild() kills a descendant that ignores SIGTERM after the lease is lost
   expect(await Promise.all([running, text(socket)])).toEqual([143, ""]);
 });
 
+/** Starts a script under a lease that stays held. Its worker ignores SIGTERM. Timers can be advanced. */
+async function startHeldJob(extra: Partial<ChildOptions>) {
+  skipWithout("POSIX signals");
+  vi.mocked(tty.isatty).mockReturnValue(false);
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "performance"], shouldAdvanceTime: true });
+  onTestFinished(() => void vi.useRealTimers());
+  const kill = vi.spyOn(process, "kill");
+  const listener = createServer().listen(0, "127.0.0.1");
+  onTestFinished(() => void listener.close());
+  await once(listener, "listening");
+  const code = `const socket = net.connect(${(listener.address() as AddressInfo).port}, "127.0.0.1");
+    process.on("SIGTERM", () => socket.write("SIGTERM"));
+    socket.on("data", () => process.kill(process.ppid, "SIGKILL"));`;
+  const lease = { remainingMs: () => 600_000, onExpired: () => {} };
+  const running = runChild(["sh", "-c", '"$0" -e "$1"; true', process.execPath, code], { ...options, lease, ...extra });
+  const [socket] = (await once(listener, "connection")) as [Socket];
+  onTestFinished(() => void socket.destroy());
+  return {
+    running,
+    terminated: once(socket, "data"),
+    crashScript: () => socket.write("crash"),
+    isKilledAfter(elapsedMs: number): boolean {
+      vi.advanceTimersByTime(elapsedMs);
+      return kill.mock.calls.some(([, signal]) => signal === "SIGKILL");
+    },
+  };
+}
+
+test("runChild() kills a worker that ignores SIGTERM 30 s after its script has crashed", async () => {
+  const job = await startHeldJob({});
+  job.crashScript();
+  await job.terminated;
+  expect([job.isKilledAfter(25_000), job.isKilledAfter(5_000)]).toEqual([false, true]);
+  expect(await job.running).toBe(137);
+});
+
+test("runChild() kills a stopped job after killAfterWhileHeldMs if its lease is still held", async () => {
+  const stop = new AbortController();
+  const job = await startHeldJob({ leaseSignal: stop.signal, killAfterWhileHeldMs: 30_000 });
+  stop.abort();
+  await job.terminated;
+  expect([job.isKilledAfter(25_000), job.isKilledAfter(5_100)]).toEqual([false, true]);
+  expect(await job.running).toBe(143);
+});
+
 const fatalSignals = [
   "SIGQUIT",
   "SIGUSR2",

@@ -17,9 +17,7 @@ function stat(pid: number, parent: number, session: number, startTicks = 1): tab
 beforeEach(() => {
   [processes, signalled, hasExited] = [[], [], false];
   vi.spyOn(table, "hasProc").mockReturnValue(true);
-  vi.spyOn(table, "runningProcesses").mockImplementation((isWanted = () => true) =>
-    processes.filter(({ pid }) => isWanted(pid)),
-  );
+  vi.spyOn(table, "runningProcesses").mockImplementation(() => processes);
   vi.spyOn(table, "variableOf").mockReturnValue("");
   vi.spyOn(table, "isStillRunning").mockImplementation(({ pid, startTicks }) =>
     processes.some((one) => one.pid === pid && one.startTicks === startTicks),
@@ -44,45 +42,32 @@ test("signalAll() spares the sessions of other processes that have reused the pi
 });
 
 test.each([
-  ["forgets a process that was a descendant in one scan, as with setsid -f", 1, [-10]],
-  ["remembers a process that was a descendant in two scans", 2, [-10, -20]],
-])("scan() %s", (_, scans, expected) => {
-  const job = jobOf(child, ownSession);
-  processes = [stat(10, 2, 10), stat(20, 10, 20)];
-  for (let count = 0; count < scans; count++) job.scan();
-  processes = [stat(10, 2, 10), stat(20, 1, 20)];
-  job.scan();
-  job.signalAll("SIGKILL");
+  ["reaches a descendant in another session", 10, [-10, -20]],
+  ["spares a daemon, which is in another session and whose parent has exited", 1, [-10]],
+])("signalAll() %s", (_, parent, expected) => {
+  processes = [stat(10, 2, 10), stat(20, parent, 20)];
+  jobOf(child, ownSession).signalAll("SIGKILL");
   expect(signalled).toEqual(expected);
 });
 
-test("stop() after Ctrl-C leaves a worker in another group to its running parent, which may forward the signal", () => {
+test("stop() after Ctrl-C signals the leader of another group, and its worker after the leader has exited", () => {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
-  processes = [stat(10, 2, 5), { ...stat(20, 10, 5), group: 20 }];
+  processes = [stat(10, 2, 5), { ...stat(20, 10, 5), group: 20 }, { ...stat(21, 20, 5), group: 20 }];
   jobOf(child, sharedGroup).stop("SIGINT", "terminal");
-  expect(signalled).toEqual([]);
-  hasExited = true;
-  processes = processes.slice(1);
-  vi.runAllTimers();
   expect(signalled).toEqual([20]);
+  hasExited = true;
+  processes = processes.slice(2);
+  vi.runAllTimers();
+  expect(signalled).toEqual([20, 21]);
 });
 
-test("scan() keeps a session in which a new process has replaced all members", () => {
+test("signalAll() reaches a session in which a new process has replaced all members", () => {
   const job = jobOf(child, ownSession);
   hasExited = true;
   processes = [stat(11, 1, 10)];
-  job.scan();
   job.signalAll("SIGKILL");
   expect(signalled).toEqual([-10]);
-});
-
-test("scan() reads a process outside the job only once", () => {
-  const job = jobOf(child, ownSession);
-  processes = [stat(10, 2, 10), stat(30, 1, 30)];
-  for (let count = 0; count < 3; count++) job.scan();
-  const read = vi.mocked(table.runningProcesses).mock.results.map(({ value }) => value);
-  expect(read).toEqual([processes, [processes[0]], [processes[0]]]);
 });
 
 test("signalAll() reaches a child that /proc hides, and its visible descendants", () => {
