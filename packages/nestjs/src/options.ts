@@ -13,9 +13,9 @@ export interface QuorateModuleOptions extends ConnectOptions {
    * first half of this time, at most for 5 s. Default 28,000, as in `client.shutdown()`, or 10,000 for an
    * `app.close()` without a signal.
    *
-   * Locks are awaited, and their callbacks are asked to stop, as in `client.shutdown()` with this timeout. But a locked
-   * method is awaited whatever its age, and one that starts during the wait for other locks can add this time again.
-   * A lifelong method is asked to stop 10 s before the timeout, or after half of the remaining time if that is later.
+   * Locks are awaited, and their holders are asked to stop, as in `client.shutdown()` with this timeout. But the
+   * `onApplicationShutdown()` hooks wait for a locked method even if it has never read its signal, and a method that
+   * starts during the wait for other locks can add this time again.
    *
    * Without this option, the `onModuleDestroy()` hooks start after at most 10 s, or after 7 s if a lock is held. After
    * a signal, the wait for jobs continues after those hooks.

@@ -9,11 +9,13 @@ import { contenders, logged, quorate, start } from "./support.ts";
 
 const withoutTimeout = () => ({ imports: [quorate({ shutdownTimeoutMs: 3_600_000 })] });
 
-test("close() without a signal gives up on a lock that stays held, and names it", async () => {
+test("close() without a signal gives up on a lock that stays held, and names it and the remedy", async () => {
   const app = await start(withoutTimeout());
   await new Mutex(app.get(Client), "/locks/a").acquire();
   await app.close();
-  expect(logged).toEqual([expect.stringMatching(/^closing the client; still held: .*\/locks\/a/)]);
+  expect(logged).toEqual([
+    expect.stringMatching(/^closing the client; still held: lock \/locks\/a\. .* release the lease/),
+  ]);
   expect(contenders("/locks/a")).toEqual([]);
 });
 

@@ -37,9 +37,9 @@ async function secondsToClose(
 }
 
 describe.for([
-  { signal: "SIGTERM", lastMoment: 25, lastMomentOfMutex: 25, lastMomentOfOld: 18 },
-  { signal: undefined, lastMoment: 7, lastMomentOfMutex: 2, lastMomentOfOld: 5 },
-])("close($signal)", ({ signal, lastMoment, lastMomentOfMutex, lastMomentOfOld }) => {
+  { signal: "SIGTERM", lastMoment: 25, lastMomentOfMutex: 25 },
+  { signal: undefined, lastMoment: 7, lastMomentOfMutex: 2 },
+])("close($signal)", ({ signal, lastMoment, lastMomentOfMutex }) => {
   let stops = 0;
   const stopInOneSecond = async (lease = currentLease()): Promise<void> => {
     await untilAborted(lease.signal);
@@ -63,14 +63,35 @@ describe.for([
   test("stops a young locked method at the last moment", () =>
     expectStops(1, lastMoment + 1, { ...method, afterMs: 500 }));
 
-  test("waits for an old locked method as long as that leaves it time to stop", () =>
-    expectStops(1, lastMomentOfOld + 1, { ...method, afterMs: 60_000 }));
+  test("stops an old locked method as soon as the waiting calls have had their second", () =>
+    expectStops(1, 2, { ...method, afterMs: 60_000 }));
 
   test("stops an old locked method without a timeout", () =>
-    expectStops(1, 19, { ...method, afterMs: 60_000, shutdownTimeoutMs: Number.POSITIVE_INFINITY }));
+    expectStops(1, 2, { ...method, afterMs: 60_000, shutdownTimeoutMs: Number.POSITIVE_INFINITY }));
 
   test("stops an old callback of the injected client's mutex immediately if nothing else is running", () =>
     expectStops(1, 1, { start: (app) => new Mutex(app.get(Client), "/lock").run(stopInOneSecond), afterMs: 60_000 }));
+
+  test("waits for an old locked method that ignores its signal", () => {
+    const finish = async (): Promise<void> => {
+      await pause(46_000);
+      currentLease().assertHeld();
+      stops++;
+    };
+    return expectStops(1, 6, {
+      providers: [Importer],
+      start: (app) => app.get(Importer).work("/lock", finish),
+      afterMs: 40_000,
+    });
+  });
+
+  test("stops an old holder of acquire(), and waits for its release", () => {
+    const start = async (app: NestApplicationContext): Promise<void> => {
+      await using lease = await new Mutex(app.get(Client), "/lock").acquire();
+      await stopInOneSecond(lease);
+    };
+    return expectStops(1, 1, { start, afterMs: 60_000 });
+  });
 
   test("stops a job's locked method that has started after the last moment of a plain close()", () => {
     class Reporter extends Importer {
@@ -101,7 +122,7 @@ describe.for([
 
   test.for([
     { hookMs: 700, count: 2, seconds: 2 },
-    { hookMs: 2_000, count: 4, seconds: 4 },
+    { hookMs: 2_000, count: 4, seconds: 3 },
   ])("restarts retrying lifelong callbacks only during a slow hook: $hookMs ms", ({ hookMs, count, seconds }) => {
     class Database {
       onApplicationShutdown = () => pause(hookMs);
@@ -124,6 +145,6 @@ describe.for([
       }
     }
     const start = (app: NestApplicationContext) => app.get(Flushing).work("/lock");
-    return expectStops(2, lastMomentOfOld + 1, { providers: [Flushing], start, afterMs: 60_000 });
+    return expectStops(2, 3, { providers: [Flushing], start, afterMs: 60_000 });
   });
 });

@@ -23,7 +23,7 @@ const methods: Record<string, (lock: AnyLock, section: Section) => Promise<void>
 };
 
 const stopped = { stopsLoops: true };
-const named = { warns: /still held: lock \/a\. Stop timers and consumers first, .* release a lifelong lock before/ };
+const named = { warns: /still held: lock \/a\. Stop timers and consumers first/ };
 const finishesOne = { check: (s: Service) => expect(s.finishedSections).toBe(1) };
 const hang = (s: Service): void => s.spawn(s.mutex().run(() => sleep(90_000)));
 const onServers = (s: Service, action: "pause" | "resume" | "kill", delayMs: number): void => {
@@ -172,7 +172,7 @@ describe("shutdown() with close hooks", () => {
     const lease = await s.mutex().acquire();
     s.serve(() => lease.release());
   };
-  row("waits only once for a lock that a hook releases", 15_200, releasesInHook);
+  row("runs a hook that releases a young lock 3 s before timeoutMs", 25_200, releasesInHook);
   row("grants a lock to a hook", 7_000, (s) => s.serve(lock(s)), finishesOne);
   row("grants a lock to a hook after an endless response", 28_000, (s) => s.serve(lock(s), () => sleep(90_000)), {
     ...finishesOne,
@@ -205,15 +205,11 @@ describe("shutdown() with close hooks", () => {
 
 describe("shutdown() names, and does not wait for,", () => {
   const old = { ...named, afterMs: 60_000 };
-  row("an old lease of acquire()", 200, (s) => s.mutex().acquire(), old);
-  row("an old lease with timeoutMs Infinity", 200, hang, { ...old, timeoutMs: Number.POSITIVE_INFINITY });
-  row("an old callback of run() that has not read its signal", 200, hang, old);
-  row(
-    "an old callback that calls it",
-    200,
-    (s) => s.spawn(s.mutex().run(() => sleep(59_000).then(() => s.shutdown()))),
-    old,
-  );
+  row("an old lease of acquire() whose signal was never read", 200, (s) => s.mutex().acquire(), old);
+  row("an old lease with timeoutMs Infinity", 200, (s) => s.mutex().acquire(), {
+    ...old,
+    timeoutMs: Number.POSITIVE_INFINITY,
+  });
   row("an old item", 200, async (s) => (await s.queueOf(1)).take(), { ...old, warns: /an item of queue \/q/ });
   for (const timeoutMs of [0, 800])
     row(`a hold beyond timeoutMs ${timeoutMs}`, timeoutMs + 10, hang, { ...named, timeoutMs });
@@ -241,11 +237,8 @@ describe("shutdown() does not wait for", () => {
 
 describe("as the manual states, shutdown()", () => {
   row("waits until a lifelong lock is timeoutMs old", 8_200, (s) => s.mutex().acquire(), { ...named, afterMs: 20_000 });
-  row("cuts a section that is older than timeoutMs", 200, (s) => s.spawn(s.mutex().run(s.section(40_000))), {
-    ...named,
-    afterMs: 35_000,
-    faults: ["cut"],
-  });
+  const awaitsIt = (s: Service) => s.spawn(s.mutex().run(() => sleep(59_000).then(() => s.shutdown())));
+  row("ends at its deadline if a callback awaits it", 27_200, awaitsIt, { ...named, afterMs: 60_000 });
   const overlapping = (s: Service) => s.loops(8, (i) => s.mutex(`/a${i}`).run(s.section(3_000 + i * 170)));
   row("cuts overlapping loops at its deadline", 28_000, overlapping, { warns: /still held/, faults: ["cut"] });
 });

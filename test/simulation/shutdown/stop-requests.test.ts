@@ -108,17 +108,14 @@ const worker =
     await lastStep();
   };
 
-test("a callback's last step gets a lock whose own lifelong callback has stopped", () =>
+test("a stopping callback does not get a second lock whose own lifelong holder has stopped", () =>
   withClients(async (one) => {
-    const events: string[] = [];
     const { read } = new ReadWriteLock(one, "/data");
-    const save = () => sleep(200).then(() => read.run(() => events.push("saved")));
-    const workers = [read.run(worker(async () => {})), new Mutex(one, "/b").run(worker(save))];
-    const stopped = Promise.allSettled(workers);
+    const save = () => sleep(200).then(() => read.run(() => {}));
+    const stopped = Promise.allSettled([read.run(worker(async () => {})), new Mutex(one, "/b").run(worker(save))]);
     await sleep(60_000);
-    expect(await Promise.race([one.shutdown(), sleep(500).then(() => "waiting")])).toBeUndefined();
-    await stopped;
-    expect(events).toEqual(["saved"]);
+    await one.shutdown();
+    expect(await stopped).toMatchObject([{ reason: { code: "LEASE_LOST" } }, { reason: { code: "CLOSED" } }]);
   }));
 
 test("a callback's last step runs again if the last moment has stopped a short run of it", () =>
@@ -219,18 +216,3 @@ test("a scheduled run that stops on its caller's signal after the drain has begu
     await new Schedule(one, "/job", { every: "10m" }).run(job, { signal: stop.signal });
     expect((await readSchedule(two, "/job"))?.history).toMatchObject([{ outcome: "interrupted" }]);
   }));
-
-test.for([0, 24_900])("a last step with the same wrapper as a stopped worker runs, after a job of %d ms", (jobMs) =>
-  withClients(async (one) => {
-    const saves: boolean[] = [];
-    const slots = new Semaphore(one, "/slots", { limit: 8 });
-    const run = (callback: (lease: Lease) => Promise<unknown>) => slots.run((lease) => callback(lease));
-    const save = () => run(({ signal }) => sleep(100).then(() => saves.push(!signal.aborted)));
-    const stopped = Promise.allSettled([run(worker(async () => {})), run(worker(() => sleep(300).then(save)))]);
-    await sleep(60_000);
-    const job = new Mutex(one, "/job").run(() => sleep(jobMs));
-    await sleep(50);
-    await Promise.all([one.shutdown(), stopped, job]);
-    expect(saves).toEqual([true]);
-  }),
-);

@@ -2,7 +2,7 @@
 export const defaultShutdownTimeoutMs = 28_000;
 
 /**
- * How long before the deadline each step must end, in shares, so that the later ones have time. Every callback of a lock
+ * How long before the deadline each step must end, in shares, so that the later ones have time. Every holder of a lock
  * is asked to stop when the jobs' time is up: any earlier request would cut a job short that holds a lock.
  */
 const reservedShares = { drain: 3, callbacks: 3, requests: 2, hooks: 1, holds: 1, close: 0 };
@@ -19,7 +19,7 @@ export function reservedMs(step: Step, timeoutMs: number): number {
   return reservedShares[step] * shareMs(timeoutMs);
 }
 
-/** An older hold is lifelong. Even a shutdown without a timeout must not wait for such a hold. */
+/** An older hold is lifelong. Without a timeout, its holder also has this long to stop. */
 export function maxHoldAgeMs(timeoutMs: number): number {
   return Number.isFinite(timeoutMs) ? timeoutMs : defaultShutdownTimeoutMs;
 }
