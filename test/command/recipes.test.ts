@@ -113,7 +113,7 @@ test("lock -n limits the number of holders, and locks lists the holders and the 
   await using second = lockAs("second");
   await second.waitForOutput("holding /few");
   const late = await quorate(["lock", "/few", "-n", "2", "--timeout", "50ms", "--", "true"], options);
-  expect(late).toMatchObject({ status: 124, stderr: expect.stringContaining('is held by "first" (session 0x') });
+  expect(late).toMatchObject({ status: 124, stderr: expect.stringContaining("all permits are held") });
   expect(await quorate(["lock", "/few", "-n", "2", "--try", "--", "true"], options)).toMatchObject({ status: 124 });
   await using third = lockAs("third");
   await eventually(async () => {
