@@ -10,7 +10,6 @@ const warnings: string[] = [];
 // The fake driver does not respond to pings, so the session must outlast the longest wait of a test.
 const opened = clientForEach({
   sessionTimeoutMs: 600_000,
-
   logger: testLogger({ warn: (message: string) => void warnings.push(message) }),
 });
 const check = vi.fn<() => boolean>();
