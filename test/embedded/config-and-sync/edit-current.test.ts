@@ -101,5 +101,5 @@ test("edit() of a SharedValue without a schema accepts a Date and its string, as
     // @ts-expect-error -- a stored date is a string
     expect(draft.list[0]?.at.getTime).toBeUndefined();
   });
-  expect(after.value.list).toEqual(Array(3).fill({ at: at.toISOString() }));
+  expect(after.value.list).toEqual(Array.from({ length: 3 }, () => ({ at: at.toISOString() })));
 });
