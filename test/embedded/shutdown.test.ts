@@ -224,7 +224,9 @@ describe("shutdown()", () => {
       await context.shutdown({ httpServers: [{ server, close }], timeoutMs: 8_000 });
       // close() stops reconnecting before its timeout.
       expect(context.steps).toEqual(["close 5000", "closeAllConnections 6000", "closed 7500"]);
-      expect(context.logs).toEqual(["shutdown() is closing the remaining HTTP connections, to end within 8000 ms"]);
+      expect(context.logs).toEqual([
+        "shutdown() is still waiting for a request, a holder or a close hook, and cuts any remaining HTTP connections, to end within 8000 ms",
+      ]);
     },
     "closes the server of an application whose hook hangs before that": async ({ shutdown, serve, steps }) => {
       await shutdown({ httpServers: [{ server: serve(60_000), close: forever }] });

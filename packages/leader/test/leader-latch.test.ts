@@ -68,7 +68,7 @@ describe("terms()", () => {
     await flushMicrotasks();
     await driver.session.serve();
     expect(next.state).toBe("done");
-    expect(driver.session.takeLog()).toEqual(["getChildren2 /l"]);
+    expect(driver.session.takeLog()).toEqual(["getChildren /l"]);
   });
 
   it("yields a term if the predecessor is deleted between the listing and the watch", async () => {
