@@ -1,7 +1,7 @@
 import { groupBy, isProtectedName, nextSequence, nodeName, parentPath } from "@quorate/core/internal";
 import { queueItemAt, sequenceNumberOf } from "./export-format.ts";
-import { queueDirectories } from "./export-queues.ts";
 import type { ReadTree } from "./export-read.ts";
+import { queuePart } from "./recipe-path.ts";
 
 /**
  * The directories whose sequence counter an export records: those with a numbered child, and those whose
@@ -25,4 +25,13 @@ export function directoriesWithCounters({ nodes, walked }: ReadTree): ReadonlySe
   });
   const numbered = nodes.filter(({ path }) => isNumbered(path));
   return new Set([...numbered.map(({ path }) => parentPath(path)), ...emptied.map(({ path }) => path)]);
+}
+
+/** The queues among the paths of a tree, and their children, such as `items` and `claims`. */
+function queueDirectories(paths: readonly string[]): ReadonlySet<string> {
+  const belowRoot = paths.filter((path) => path !== "/");
+  const queues = [...groupBy(belowRoot, parentPath)].filter(
+    ([, parts]) => parts.length > 1 && parts.every((part) => queuePart.test(nodeName(part))),
+  );
+  return new Set(queues.flatMap(([queue, parts]) => [queue, ...parts]));
 }

@@ -161,41 +161,59 @@ test("export includes a znode that moves twice, the second time into a leaf with
   expect((await call(["export", "/app"], server)).stdout).toContain('"worker/a"');
 });
 
-/** Replaces the only child of a directory before each of the export's reads of that child. */
-async function replaceBeforeEachRead(directory: string, nameOf: (count: number) => string): Promise<void> {
+const pathsIn = (exported: string): string[] =>
+  (JSON.parse(exported) as { nodes: { path: string }[] }).nodes.map(({ path }) => path);
+
+test("export writes the file if each child of a directory is deleted before its read", async () => {
   let count = 0;
-  await client.create(`${directory}/${nameOf(count)}`, "1", { parents: true });
+  await client.create("/app/markers/at-0", null, { parents: true });
   beforeEachAcl(async (path) => {
-    if (!path.startsWith(`${directory}/`)) return;
-    const next = `${directory}/${nameOf(++count)}`;
-    await client.transaction().delete(path).create(next, "1").commit();
+    if (path.startsWith("/app/markers/"))
+      await client.transaction().delete(path).create(`/app/markers/at-${++count}`).commit();
   });
-}
-
-test.for([0, 1_800_000_000])(
-  "export exits with status 8 and names the directory if at-%i is renamed before each of its reads",
-  async (first) => {
-    await writeFile(file, "previous");
-    await replaceBeforeEachRead("/app/checkpoint", (count) => `at-${first + count}`);
-    const incomplete = { status: 8, stderr: expect.stringContaining("/app/checkpoint") };
-    const printed = await call(["export", "/app", "--quiet"], server);
-    expect(printed).toMatchObject({ ...incomplete, stdout: expect.stringContaining('"items/a"') });
-    expect(await call(["export", "/app", "-o", file], server)).toMatchObject(incomplete);
-    expect(await readFile(file, "utf8")).toBe("previous");
-  },
-);
-
-test.for([
-  { directory: "/app/lock", prefix: "a__lock__", digits: 10 },
-  { directory: "/app/keys", prefix: "key-", digits: 43 },
-  { directory: "/app/claims", prefix: "claim-", digits: 1 },
-])("export succeeds if each znode in $directory is gone before its read", async ({ directory, prefix, digits }) => {
-  await replaceBeforeEachRead(directory, (count) => prefix + String(count).padStart(digits, "0"));
-  expect(await call(["export", "/app"], server)).toMatchObject({ status: 0, stderr: "" });
+  expect(await call(["export", "/app", "-o", file], server)).toMatchObject({ status: 0 });
+  expect(pathsIn(await readFile(file, "utf8"))).toEqual(["", "failed", "items", "items/a", "markers"]);
 });
 
-test("export succeeds if the znodes that are gone before their reads have an ephemeral sibling", async () => {
-  await client.create("/app/locks/slow", "me", { mode: "ephemeral", parents: true });
-  await replaceBeforeEachRead("/app/locks", (count) => `order-${count}`);
-  expect(await call(["export", "/app"], server)).toMatchObject({ status: 0, stderr: "" });
+/** Runs `change` after the export has read the data and the ACLs of all existing znodes. */
+function exportBefore(change: () => Promise<unknown>, ...args: string[]): Promise<Called> {
+  // A new znode makes the export read the changes, and its own ACL is read only then.
+  const { get } = Client.prototype;
+  let creating: Promise<unknown> | undefined;
+  const spy = vi.spyOn(Client.prototype, "get").mockImplementation(async function (this: Client, path) {
+    if (path === job) await (creating ??= client.create("/app/new"));
+    return get.call(this, path);
+  });
+  onTestFinished(() => spy.mockRestore());
+  beforeEachAcl(async (path) => path === "/app/new" && (await change()));
+  return call(["export", "/app", ...args], server);
+}
+
+test("export has only the new name of a znode that moves after its read", async () => {
+  const { stdout } = await exportBefore(() => client.transaction().delete(job).create("/app/failed/a", "1").commit());
+  expect(pathsIn(stdout)).toEqual(["", "failed", "failed/a", "items", "new"]);
+});
+
+test("export omits a subtree that is deleted after its read", async () => {
+  const { stdout } = await exportBefore(() => client.transaction().delete(job).delete("/app/items").commit());
+  expect(pathsIn(stdout)).toEqual(["", "failed", "new"]);
+});
+
+test("export has the new data of a znode that is recreated after its read", async () => {
+  const { stdout } = await exportBefore(() => client.transaction().delete(job).create(job, "2").commit());
+  expect(JSON.parse(stdout).nodes).toContainEqual({ path: "items/a", data: "2" });
+});
+
+test("export --ephemeral has only the new name of an ephemeral znode that moves after its read", async () => {
+  const mode = { mode: "ephemeral" } as const;
+  await client.create("/app/items/b", "1", mode);
+  const move = () => client.transaction().delete("/app/items/b").create("/app/failed/b", "1", mode).commit();
+  const { stdout } = await exportBefore(move, "--ephemeral");
+  expect(pathsIn(stdout).filter((path) => path.endsWith("/b"))).toEqual(["failed/b"]);
+});
+
+test("export keeps an entry of a history that is deleted after its read", async () => {
+  const entry = "/app/.history/config/0";
+  await client.create(entry, "1", { parents: true });
+  expect(pathsIn((await exportBefore(() => client.delete(entry))).stdout)).toContain(".history/config/0");
 });
