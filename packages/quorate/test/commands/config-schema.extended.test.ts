@@ -106,8 +106,8 @@ test("config rollback --schema restores only a version that it has validated", a
 });
 
 test("config set --dry-run validates in the given format, without a server", async () => {
-  await server.close();
-  const dryRun = (...args: string[]): Promise<Called> => config("set", "/app", ...args, "--dry-run");
+  const dryRun = (...args: string[]): Promise<Called> =>
+    call(["config", "set", "/app", ...args, "--dry-run"], { connectString: "" });
   expect((await dryRun(good)).stdout).toBe("the text has valid syntax; nothing was written\n");
   const { stdout } = await dryRun("on = true", "--format", "toml", "--schema", schema, "--json");
   expect(JSON.parse(stdout)).toEqual({ path: "/app", valid: true });
@@ -167,7 +167,7 @@ test("config set --dry-run accepts 520 kB and rejects 530 kB, as the write does"
     config("set", "/app", `"${"é".repeat(length)}"`, ...args);
   for (const args of [["--dry-run"], [], []]) expect(await set(260_000, ...args)).toMatchObject({ status: 0 });
   expect(await set(265_000)).toMatchObject({ status: 8 });
-  expectRejected(await set(265_000, "--dry-run"), "exceeds the size limit");
+  expect(await set(265_000, "--dry-run")).toMatchObject({ status: 8, stderr: expect.stringContaining("size limit") });
 });
 
 test("config set --schema warns of ignored keys, but not of a renamed key", async () => {

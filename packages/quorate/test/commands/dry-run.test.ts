@@ -1,5 +1,6 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { gzipSync } from "node:zlib";
 import type { Client } from "@quorate/core";
 import type { EmbeddedServer } from "@quorate/testing";
 import { expect, test } from "vitest";
@@ -10,6 +11,7 @@ let server: EmbeddedServer;
 let client: Client;
 let directory: string;
 let count = 0;
+const noServer = { connectString: "" };
 
 zookeeperForFile(async (zookeeper) => {
   server = zookeeper.server;
@@ -47,8 +49,48 @@ test.each([
   expect([dryRun.status, write.status], write.stderr).toEqual([status, status]);
 });
 
-test("config set --dry-run rejects an ambiguous value that is already stored, and says why", async () => {
+test.each([
+  ["an ambiguous value that is stored", 0, "a: off\nb: 1", ["a: off\nb: 2"]],
+  ["a new ambiguous value", 2, "a: off\nb: 1", ["a: off\nb: on"]],
+  ["the stored format, which is not JSON", 0, "[pool]\nsize = 1", ["[pool]\nsize = 2"]],
+  ["another format than the stored one", 2, '{"a":1}', ["a = 2"]],
+  ["another format and --format", 0, '{"a":1}', ["a = 2", "--format", "toml"]],
+  ["600 kB", 8, "{}", [`"${"a".repeat(600_000)}"`]],
+  ["600 kB for a compressed znode", 0, gzipSync("{}"), [`"${"a".repeat(600_000)}"`]],
+])(
+  "config set over a document with %s exits with %i, with and without --dry-run",
+  async (_name, status, stored, args) => {
+    const path = `/stored-${count++}/app`;
+    await client.create(path, stored, { parents: true });
+    const stats = () => Promise.all([client.exists(path), client.exists(path.replace("/app", ""))]);
+    const before = await stats();
+    const dryRun = await call(["config", "set", path, ...args, "--dry-run"], server);
+    expect(await stats()).toEqual(before);
+    const write = await call(["config", "set", path, ...args], server);
+    expect([dryRun.status, write.status], dryRun.stderr).toEqual([status, status]);
+  },
+);
+
+test("config set --dry-run rejects a TOML file for a stored JSON document", async () => {
+  await client.create("/json", '{"a":1}');
+  const toml = join(directory, "app.toml");
+  await writeFile(toml, "a = 2");
+  expect(await call(["config", "set", "/json", "--file", toml, "--dry-run"], server)).toMatchObject({ status: 2 });
+});
+
+test("config set --dry-run exits with status 4 for an ephemeral znode", async () => {
+  await client.create("/member", "{}", { mode: "ephemeral" });
+  expect(await call(["config", "set", "/member", "{}", "--dry-run"], server)).toMatchObject({ status: 4 });
+});
+
+test("config set --dry-run reads the stored document if --connect precedes the command", async () => {
   await client.create("/stored.yaml", "a: off");
-  const called = await call(["config", "set", "/stored.yaml", "a: off", "--dry-run"], server);
-  expect(called).toMatchObject({ status: 2, stderr: expect.stringContaining("--dry-run does not read the stored") });
+  const words = ["--connect", server.connectString, "config", "set", "/stored.yaml", "a: off", "--dry-run"];
+  expect(await call(words, noServer)).toMatchObject({ status: 0, stderr: "" });
+});
+
+test("config set --dry-run says what it has not checked if no server is given", async () => {
+  const dryRun = (text: string) => call(["config", "set", "/app.yaml", text, "--dry-run"], noServer);
+  expect(await dryRun("a: 1")).toMatchObject({ status: 0, stderr: expect.stringContaining("were not checked") });
+  expect(await dryRun("a: off")).toMatchObject({ status: 2, stderr: expect.stringContaining("counts as new") });
 });

@@ -77,21 +77,22 @@ export async function assertReadable(path: string, text: string, format: ConfigF
 
 /**
  * @param what names the text in the message
+ * @param isOffline whether the stored text is unknown
  * @throws UsageError if the text does not parse, adds an ambiguous value, or would change the configuration's format without `--format`
  */
 export async function assertWritable(
   out: Output,
   write: ConfigWrite,
   what = "the text",
-  isDryRun = false,
+  isOffline = false,
 ): Promise<void> {
   const { path, stored, text, format } = write;
   const problem = await writeProblem(write);
   if (problem !== undefined) {
     const advice = format === undefined ? adviceFor(problem) : "";
     const limit =
-      isDryRun && problem.kind === "ambiguous"
-        ? " (--dry-run does not read the stored document, so every value counts as new)"
+      isOffline && problem.kind === "ambiguous"
+        ? " (without a server, every value counts as new; pass --connect to compare with the stored document)"
         : "";
     throw new UsageError(`${what} ${problem.message}${advice}${limit}`);
   }
