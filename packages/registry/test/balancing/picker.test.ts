@@ -55,7 +55,7 @@ const strategies: Readonly<Record<string, () => Strategy<Payload>>> = {
 };
 
 describe("pick() with many instances", () => {
-  describe.each(Object.keys(strategies))("%s", (name) => {
+  describe.each(Object.keys(strategies).filter((name) => name !== "weighted"))("%s", (name) => {
     it.each([
       ["no filter", (): undefined => undefined],
       ["a new criteria object for each pick", () => ({ zone: "a" })],
@@ -78,31 +78,28 @@ describe("pick() with many instances", () => {
     });
   });
 
-  it.each(["roundRobin", "random", "weighted"])(
-    "%s reads a bounded number of instances while some are on trial",
-    (name) => {
-      const { all, reads } = counted(1_000);
-      const paths = all.map(({ path }) => path);
-      const onTrial = paths.slice(0, 400);
-      const records = new InstanceStats(resolvedPolicy({ failures: 1, ejectionMs: 300_000 }));
-      for (const path of onTrial) records.reported(path, "failure", paths, 0);
-      const clock = vi.spyOn(performance, "now").mockReturnValue(300_000);
-      onTestFinished(() => clock.mockRestore());
-      for (const path of onTrial) records.picked(path);
-      const picker = new Picker<Payload>({ strategy: strategies[name]!(), records, random: seeded(1), logger });
-      const enabled = { instances: all, paths };
-      const pickAndReport = (): string => {
-        const path = picker.pick(enabled, {})?.path ?? expect.fail("no instance");
-        records.reported(path, "success", paths, performance.now());
-        return path;
-      };
-      for (let i = 0; i < 700; i++) pickAndReport();
-      reads();
-      const picked = Array.from({ length: 200 }, pickAndReport);
-      expect(picked.filter((path) => onTrial.includes(path))).toEqual([]);
-      expect(reads() / 200).toBeLessThan(300);
-    },
-  );
+  it.each(["roundRobin", "random"])("%s reads a bounded number of instances while some are on trial", (name) => {
+    const { all, reads } = counted(1_000);
+    const paths = all.map(({ path }) => path);
+    const onTrial = paths.slice(0, 400);
+    const records = new InstanceStats(resolvedPolicy({ failures: 1, ejectionMs: 300_000 }));
+    for (const path of onTrial) records.reported(path, "failure", paths, 0);
+    const clock = vi.spyOn(performance, "now").mockReturnValue(300_000);
+    onTestFinished(() => clock.mockRestore());
+    for (const path of onTrial) records.picked(path);
+    const picker = new Picker<Payload>({ strategy: strategies[name]!(), records, random: seeded(1), logger });
+    const enabled = { instances: all, paths };
+    const pickAndReport = (): string => {
+      const path = picker.pick(enabled, {})?.path ?? expect.fail("no instance");
+      records.reported(path, "success", paths, performance.now());
+      return path;
+    };
+    for (let i = 0; i < 700; i++) pickAndReport();
+    reads();
+    const picked = Array.from({ length: 200 }, pickAndReport);
+    expect(picked.filter((path) => onTrial.includes(path))).toEqual([]);
+    expect(reads() / 200).toBeLessThan(300);
+  });
 
   it("roundRobin() picks each instance once per round, even with filtered picks in between", () => {
     const { all } = counted(200);
@@ -127,8 +124,26 @@ describe("pick() with many instances", () => {
     expect(share("instance-70")).toBeCloseTo(0.75, 1);
     expect(share("instance-7", ({ id }) => id !== "instance-70")).toBe(1);
     weights.set("instance-70", 0).set("instance-9", 1);
-    for (let i = 0; i < 4; i++) pick();
     expect([share("instance-70"), share("instance-9")]).toEqual([0, expect.closeTo(0.5, 1)]);
+  });
+
+  it.for([0, 10])("weighted() applies a weight of 0 from the next pick, with %i instances ejected", (ejected) => {
+    const all = Array.from({ length: 300 }, (_, i) => instance(`${i}`, { payload: { zone: "a", side: i % 2 } }));
+    for (const filter of [undefined, { zone: "a" }, () => true]) {
+      let side = 0;
+      const strategy = weighted<{ zone: string; side: number }>(({ payload }) => Number(payload.side === side));
+      const pick = pickerOf(strategy, all, ejected);
+      for (let step = 0; step < 20; step++) {
+        side = 1 - side;
+        for (let call = 0; call < 10; call++) expect(pick(filter)?.payload.side).toBe(side);
+      }
+    }
+  });
+
+  it("weighted() calls a filter function only until an instance passes", () => {
+    const filter = vi.fn(() => true);
+    expect(pickerOf(strategies["weighted"]!(), counted(300).all)(filter)).toBeDefined();
+    expect(filter).toHaveBeenCalledOnce();
   });
 
   it("sticky() with a filter picks the same instance as from a prefiltered list", () => {
@@ -209,7 +224,7 @@ describe.each([4, 100])("pick() with weighted() and %i instances", (count) => {
       );
       for (let step = 1; step < count; step++) {
         active = `instance-${count - step}`;
-        expect(pick()).toBeDefined();
+        expect(pick()?.id).toBe(active);
       }
     }
   });
@@ -219,7 +234,6 @@ describe.each([4, 100])("pick() with weighted() and %i instances", (count) => {
     const picks = picksOf(weights);
     for (const weight of [0, 1, 0]) {
       weights[1] = weight;
-      picks();
       expect(picks()).toEqual([weight === 0 ? "0" : "1"]);
     }
   });
