@@ -140,20 +140,3 @@ test("a candidate that a quota rejects warns once a minute, and leads when the q
     await world.run("600ms");
     expect(latch.isLeader).toBe(true);
   }));
-
-test("a denied registration finds a Dubbo entry that it could not read before the ACL was corrected", () =>
-  play(
-    0,
-    async ({ world, admin, client }) => {
-      await new ServiceRegistry(client).register(instance);
-      const payload = { "@class": "org.apache.dubbo.registry.zookeeper.ZookeeperInstance", metadata: {} };
-      await admin.create(`${directory}/10.0.0.9:20880`, JSON.stringify({ ...instance, id: "10.0.0.9:20880", payload }));
-      await admin.setAcl(directory, without(Permission.create | Permission.read));
-      await admin.delete(path);
-      await world.run("5s");
-      await admin.setAcl(directory, openAcl);
-      await world.run("1s");
-      expect(Buffer.from((await admin.get(path)).data ?? []).toString()).toContain("dubbo");
-    },
-    "3.8.0",
-  ));

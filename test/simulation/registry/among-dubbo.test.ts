@@ -14,13 +14,10 @@ const allowing = (perms: number) => [{ perms, id: { scheme: "world", id: "anyone
 
 interface Stage {
   readonly world: World;
-  readonly ensemble: ReturnType<World["ensemble"]>;
   readonly client: Client;
   readonly java: Client;
   readonly registry: ServiceRegistry;
   readonly warnings: readonly string[];
-  /** Whether Dubbo can read the entry, and the number of writes since its creation. */
-  readonly stored: () => Promise<{ isReadable: boolean; version: number }>;
 }
 
 function staged(play: (stage: Stage) => Promise<void>): Promise<void> {
@@ -31,63 +28,40 @@ function staged(play: (stage: Stage) => Promise<void>): Promise<void> {
     await using java = await connect(ensemble.connectString);
     await using client = await connect(ensemble.connectString, { logger });
     await java.create(directory, null, { parents: true });
-    const stored: Stage["stored"] = async () => {
-      const { data, stat } = await java.get(ownPath);
-      return { isReadable: Buffer.from(data ?? []).includes(dubboClass), version: stat.version };
-    };
-    await play({ world, ensemble, client, java, registry: new ServiceRegistry(client), warnings, stored });
+    await play({ world, client, java, registry: new ServiceRegistry(client), warnings });
   });
 }
 
-test("a deleted entry is created again in Dubbo's format if Dubbo has joined", () =>
-  staged(async ({ world, java, registry, stored }) => {
-    await registry.register(own);
-    await java.create(javaPath, javaEntry);
-    await java.delete(ownPath);
-    await world.run("10s");
-    expect(await stored()).toEqual({ isReadable: true, version: 0 });
-  }));
+/** Returns a function that counts the reads of the client's session from now on. */
+function countReads({ session }: Client): () => number {
+  const spies = [vi.spyOn(session, "exists"), vi.spyOn(session, "children"), vi.spyOn(session, "get")];
+  return () => spies.reduce((sum, { mock }) => sum + mock.calls.length, 0);
+}
 
-test("an entry is created in Dubbo's format if Dubbo joined before the first health check passed", () =>
-  staged(async ({ world, java, registry, stored }) => {
-    let isHealthy = false;
-    await registry.register({ ...own, healthCheck: () => isHealthy });
-    await java.create(javaPath, javaEntry);
-    isHealthy = true;
-    await world.run("10s");
-    expect(await stored()).toEqual({ isReadable: true, version: 0 });
-  }));
-
-test.each(["DYNAMIC", "PERMANENT"] as const)("a live %s entry is rewritten once after Dubbo joins", (serviceType) =>
-  staged(async ({ world, java, registry, warnings, stored }) => {
+test.each(["DYNAMIC", "PERMANENT"] as const)("a %s registration sends no request while Dubbo joins", (serviceType) =>
+  staged(async ({ world, client, java, registry, warnings }) => {
     await registry.register({ ...own, serviceType });
-    await world.run("100s");
-    expect(await stored()).toEqual({ isReadable: false, version: 0 });
+    await world.run("1s");
+    const reads = countReads(client);
+    await world.run("300s");
     await java.create(javaPath, javaEntry);
-    await world.run("31s");
-    expect(await stored()).toEqual({ isReadable: true, version: 1 });
-    await java.delete(javaPath);
-    await java.delete(ownPath);
-    await world.run("100s");
-    expect(await stored()).toEqual({ isReadable: true, version: 0 });
-    expect(warnings).toEqual([expect.stringContaining("a Dubbo application has joined")]);
+    await world.run("300s");
+    expect(reads()).toBe(0);
+    expect(await java.exists(ownPath)).toMatchObject({ version: 0 });
+    expect(warnings).toEqual([]);
   }),
 );
 
-test("a registration lists a large directory only after a change, at a limited rate, and until it is closed", () =>
+test("a registration creates its deleted entry again unchanged, without listing the directory", () =>
   staged(async ({ world, client, java, registry }) => {
-    await Promise.all(Array.from({ length: 400 }, (_, index) => java.create(`${directory}/${index}`)));
-    const [listings, checks] = [vi.spyOn(client.session, "children"), vi.spyOn(client.session, "exists")];
-    const registration = await registry.register(own);
-    await world.run("90s");
-    expect(listings).toHaveBeenCalledTimes(1);
-    // The second listing follows the registration's own entry.
-    await world.run("300s");
-    expect(listings).toHaveBeenCalledTimes(2);
-    await registration.close();
-    checks.mockClear();
-    await world.run("100s");
-    expect(checks).not.toHaveBeenCalled();
+    await registry.register(own);
+    const { data } = await java.get(ownPath);
+    const listings = vi.spyOn(client.session, "children");
+    await java.create(javaPath, javaEntry);
+    await java.delete(ownPath);
+    await world.run("10s");
+    expect((await java.get(ownPath)).data).toEqual(data);
+    expect(listings).not.toHaveBeenCalled();
   }));
 
 test("a registration warns only once that it cannot read its directory", () =>
@@ -153,56 +127,18 @@ describe("the check for Dubbo", () => {
       expect(listings).not.toHaveBeenCalled();
     }));
 
-  test("is retried before the first create if a read times out", () =>
-    staged(async ({ client, java, registry, stored }) => {
+  test("is retried if a read times out", () =>
+    staged(async ({ client, java, registry }) => {
       await java.create(javaPath, javaEntry);
       vi.spyOn(client.session, "get").mockRejectedValueOnce(new TimeoutError("get timed out"));
-      await registry.register(own);
-      expect(await stored()).toEqual({ isReadable: true, version: 0 });
+      await expect(registry.register(own)).rejects.toMatchObject(amongDubbo);
     }));
 
-  test("lists only a changed directory while the server rejects the create", () =>
-    staged(async ({ world, client, java, registry, stored }) => {
-      await java.create(`${directory}/other`);
-      await registry.register(own);
-      await java.setAcl(directory, allowing(Permission.all & ~Permission.create));
-      await java.delete(ownPath);
-      await world.run("5s");
-      const listings = vi.spyOn(client.session, "children");
-      await world.run("5s");
-      expect(listings).not.toHaveBeenCalled();
-      await Promise.all([java.setAcl(directory, allowing(Permission.all)), java.create(javaPath, javaEntry)]);
-      await world.run("5s");
-      expect(await stored()).toEqual({ isReadable: true, version: 0 });
-    }));
-
-  test("stops polling if the registration is closed during a poll", () =>
-    staged(async ({ world, client, java, registry, warnings }) => {
-      await java.create(`${directory}/other`);
-      const registration = await registry.register(own);
-      await world.run("5s");
-      vi.spyOn(client.session, "exists").mockImplementationOnce((async () => {
-        await registration.close();
-        return java.exists(directory);
-      }) as never);
-      await world.run("30s");
-      expect(registration.state.kind).toBe("closed");
+  test("ends at the timeoutMs of register() if every read times out", () =>
+    staged(async ({ client, java, registry }) => {
       await java.create(javaPath, javaEntry);
-      await world.run("60s");
-      expect(warnings).toEqual([]);
-    }));
-
-  test("leaves the entry unchanged during an outage, and polls again afterwards", () =>
-    staged(async ({ world, ensemble, java, registry, stored }) => {
-      await registry.register(own);
-      await world.run("29s");
-      ensemble.stop(1);
-      await world.run("2s");
-      ensemble.start(1);
-      await world.run("10s");
-      expect(await stored()).toEqual({ isReadable: false, version: 0 });
-      await java.create(javaPath, javaEntry);
-      await world.run("31s");
-      expect(await stored()).toEqual({ isReadable: true, version: 1 });
+      vi.spyOn(client.session, "get").mockRejectedValue(new TimeoutError("get timed out"));
+      await expect(registry.register({ ...own, timeoutMs: 5_000 })).rejects.toMatchObject({ code: "TIMEOUT" });
+      expect(await java.exists(ownPath)).toBeUndefined();
     }));
 });

@@ -1,7 +1,6 @@
-import { EphemeralNode } from "@quorate/core/recipe";
 import { entryWithEnabled, ServiceRegistry, type ServiceType } from "@quorate/registry";
 import { DubboRegistry } from "@quorate/registry/dubbo";
-import { expect, vi } from "vitest";
+import { expect } from "vitest";
 import { sleep } from "../../support/sleep.ts";
 import type { Scenario } from "../support/scenario.ts";
 import { holdUnderFault, pair, textAt } from "../support/steps.ts";
@@ -147,23 +146,6 @@ export const registryScenarios: readonly Scenario[] = [
         );
         await cleans(() => registration.close());
       },
-  },
-  {
-    name: "DubboRegistry with a provider that Java joins",
-    start({ client, other, waits, cleans, defer, until }) {
-      const warn = vi.spyOn(client.logger, "warn");
-      const dubbo = new DubboRegistry(client);
-      const metadata = { "dubbo.metadata.revision": "r1" };
-      const payload = { "@class": "org.apache.dubbo.registry.zookeeper.ZookeeperInstance", metadata };
-      return async (round) => {
-        const name = `demo.Greeter${round}`;
-        const registration = await waits((call) => dubbo.register({ ...provider, name, ...call }));
-        defer(() => cleans(() => registration.close()));
-        await using _mapping = await EphemeralNode.keep(other, `/dubbo/mapping/${name}`, instance.name);
-        await using _java = await new ServiceRegistry(other).register({ ...instance, payload });
-        await until(() => warn.mock.calls.some(([text]) => text.includes("Dubbo 3 consumers") && text.includes(name)));
-      };
-    },
   },
   {
     name: "DubboRegistry that discovers an interface",

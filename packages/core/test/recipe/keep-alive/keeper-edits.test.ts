@@ -14,7 +14,6 @@ async function adapted(mode: KeepOptions["mode"] = "ephemeral") {
   const adapter: DataAdapter = {
     prepare: async () => {},
     adapt: (data) => `${data as string}${suffix}`,
-    watch: () => () => {},
     onEdit(stored, written) {
       suffix = Buffer.from(stored ?? []).toString();
       edits.push(`${suffix} over ${written as string}`);

@@ -381,11 +381,8 @@ describe("a node with a data adapter", () => {
       return `${String(data)}${this.suffix}`;
     }
 
-    watch(onChange: () => void): () => void {
-      this.onChange = onChange;
-      return () => {
-        this.onChange = undefined;
-      };
+    attach(rewrite: () => void): void {
+      this.onChange = rewrite;
     }
 
     change(suffix: string): void {
@@ -436,7 +433,7 @@ describe("a node with a data adapter", () => {
     expect([adapter.suffix, tree.data("/n")]).toEqual(["a", "4c"]);
   });
 
-  it("stores the adapted data, rewrites it after each change, and stops watching at close()", async () => {
+  it("stores the adapted data, and rewrites it after each change until close()", async () => {
     const adapter = new Suffix();
     const node = await (await start()).keep("1", adapter.options);
     expect([node.data, tree.data("/n")]).toEqual(["1", "1a"]);
@@ -444,7 +441,9 @@ describe("a node with a data adapter", () => {
     await run();
     expect(tree.data("/n")).toBe("1b");
     await served(node.close());
-    expect(adapter.onChange).toBeUndefined();
+    adapter.change("c");
+    await run();
+    expect(() => tree.data("/n")).toThrow("there is no /n");
   });
 
   it.each(["create2", "setData"] as const)("rewrites its data if the form changes during %s", async (op) => {

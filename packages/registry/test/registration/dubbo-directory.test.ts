@@ -1,7 +1,6 @@
 import { type Client, Permission } from "@quorate/core";
 import { EmbeddedServer } from "@quorate/testing";
 import { beforeEach, expect, test, vi } from "vitest";
-import { eventually } from "../../../../test/support/eventually.ts";
 import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import { decodeInstance, entryWithEnabled, ServiceRegistry } from "../../src/index.ts";
 
@@ -90,15 +89,10 @@ test.each(['"enabled":"false"', '"disabled":"true"'])("a Dubbo entry with %s in 
   expect(entryWithEnabled(javaPath, entry, true)).toBe(javaEntry);
 });
 
-test("a registration writes an entry that Dubbo skips if Dubbo joined before its session expired", async () => {
-  const registration = await registry.register({ ...own, payload: { zone: "eu" } });
-  await joinDubbo();
-  server.expireSession(client.session.id);
-  await eventually(async () => expect((await stored(ownPath)).payload["@class"]).toBe(dubboClass));
-  expect(await java.exists(ownPath)).toMatchObject({ version: 0 });
-  await registration.update({ payload: { zone: "us" } });
-  expect((await stored(ownPath)).payload).toMatchObject({ "@class": dubboClass, metadata: {} });
-  expect(decodeInstance(ownPath, (await java.get(ownPath)).data).payload).toEqual({ zone: "us" });
+test("decodeInstance() returns the payload that an earlier release wrapped in Dubbo's", () => {
+  const wrapped = { "@class": dubboClass, id: "own", name: "orders", metadata: {}, "quorate.payload": { zone: "us" } };
+  const entry = Buffer.from(JSON.stringify({ ...own, payload: wrapped }));
+  expect(decodeInstance(ownPath, entry).payload).toEqual({ zone: "us" });
 });
 
 test("register() rejects a Dubbo application's name if the session expires during the check", async () => {
