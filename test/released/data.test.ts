@@ -38,7 +38,7 @@ const formats = {
   // `tree.export`, which `quorate export` wrote, has `protected`, `counter` and `version`: see test/command/tree.test.ts.
   7: join(import.meta.dirname, "data/format-7"),
   // A snapshot file has `servers`. `tree.export` has `public`, and `counter` for an emptied directory.
-  // A schedule's state has `moved`.
+  // A schedule's state has `moved`, which only d2b21d8e writes.
   8: join(import.meta.dirname, "data/format-8"),
 };
 let server: EmbeddedServer;

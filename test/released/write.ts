@@ -138,19 +138,6 @@ await setEnabled(client, "/services/odd/drained", false, {}, {});
 new Schedule(client, "/schedules/live", { every: "1d", id: "old" }).run(() => {}).catch(() => {});
 while ((await client.exists("/schedules/live/state")) === undefined) await pause(10);
 
-// Moved runs exist from format 8 on.
-const stopUnmoved = new AbortController();
-const unmoved = new Schedule(client, "/schedules/moved", { cron: "0 0 30 1 *", id: "old" }).run(() => {}, {
-  signal: stopUnmoved.signal,
-});
-while ((await client.exists("/schedules/moved/state")) === undefined) await pause(10);
-stopUnmoved.abort();
-await unmoved;
-const stopMoved = new AbortController();
-await new Schedule(client, "/schedules/moved", { cron: "0 0 2 1 *", id: "old" }).run(() => stopMoved.abort(), {
-  signal: stopMoved.signal,
-});
-
 const { zxid, znodes } = server.snapshot();
 const kept = znodes.filter(({ path }) => !path.startsWith("/zookeeper")).map(({ acl: _open, ...znode }) => znode);
 await writeFile(

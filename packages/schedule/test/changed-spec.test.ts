@@ -41,7 +41,7 @@ scenario(
     });
     cluster.at(50, () => cluster.start("new", { every: "10s" }));
     await world.run("165s");
-    expect(cluster.times).toEqual([140, 150, 160]);
+    expect(cluster.times).toEqual([130, 140, 150, 160]);
     expect(cluster.scheduleWarnings).toEqual([]);
     expect(await specNames(cluster)).toHaveLength(1);
   },
@@ -81,8 +81,9 @@ scenario("the stored spec stays while a process of an earlier release is in the 
   cluster.at(41, () => first.kill());
   cluster.at(100, () => earlier.kill());
   await world.run("175s");
-  expect(cluster.times).toEqual(expect.arrayContaining([60, 150, 210]));
-  expect(cluster.times).not.toContain(90);
+  expect(cluster.times).toEqual([60, 90, 150, 210]);
+  // The run of 90 s is missed, because the earlier process lives until 100 s.
+  expect(cluster.runs[1]?.lateMs).toBeGreaterThan(10_000);
 });
 
 scenario("a persistent copy of a spec's znode does not keep that spec", async (cluster, world) => {
@@ -145,7 +146,7 @@ for (const [catchUp, stopsAt, times, outcomes] of [
   );
 }
 
-scenario("a rollback does not run a job again whose moved run has started", async (cluster, world) => {
+scenario("a deploy starts no earlier time of its spec, and its rollback omits no run", async (cluster, world) => {
   const old = cluster.start("old", { cron: "5 0 * * *" });
   cluster.at(70, () => old.kill());
   await world.run("2m");
@@ -153,26 +154,14 @@ scenario("a rollback does not run a job again whose moved run has started", asyn
   cluster.at(150, () => next.kill());
   cluster.at(190, () => cluster.start("rollback", { cron: "5 0 * * *" }));
   await world.run("4m");
-  expect(cluster.times).toEqual([60]);
+  expect(cluster.times).toEqual([300]);
   expect(cluster.scheduleWarnings).toEqual([]);
 });
 
-scenario("a moved run does not start again after a restore of the state with the old spec", async (cluster, world) => {
-  // A state has a revision from its second write on.
-  const first = cluster.start("first", { cron: "20 0 * * *" });
-  await world.run("5s");
-  first.kill();
-  const old = cluster.start("old", { cron: "10 0 * * *" });
-  await world.run("50s");
-  const { data } = await cluster.operate((client) => client.get(`${path}/state`));
-  await world.run("15s");
-  old.kill();
-  const next = cluster.start("new", { cron: "1 0 * * *" });
-  await world.run("60s");
-  next.kill();
-  await world.run("40s");
-  await cluster.operate((client) => client.set(`${path}/state`, data));
-  cluster.start("restarted", { cron: "1 0 * * *" });
-  await world.run("60s");
-  expect(cluster.times).toEqual([60]);
+scenario("run() treats a step from a number and its explicit range as one spec", async (cluster, world) => {
+  cluster.start("range", { cron: "0-59/30 * * * * *" });
+  cluster.start("step", { cron: "0/30 * * * * *" });
+  await world.run("125s");
+  expect(cluster.times).toEqual(range(30, 120, 30));
+  expect(cluster.scheduleWarnings).toEqual([]);
 });

@@ -122,13 +122,17 @@ describe("nextStep() with a run whose process has died", () => {
 describe("nextStep() with a changed spec", () => {
   const halfPast = { cron: "30 * * * *", timeZone: "UTC" };
 
-  it("applies the new spec from the time at which it replaces the stored one", () => {
-    const context = contextAt("02:50", { replacesAt: time("02:40").getTime(), timetable: halfPast });
+  it.each([
+    ["02:20", ["run 02:30", "02:30 running"]],
+    ["02:35", ["wait until 03:30"]],
+  ])("applies the new spec from the start of its process at %s", (start, expected) => {
+    const since = time(start).getTime();
+    const context = contextAt("02:50", { since, replacesAt: time("02:40").getTime(), timetable: halfPast });
     const step = nextStep(stateOf("02:00"), context);
-    expect(step).toMatchObject({ kind: "note", state: { timetable: halfPast, settledUntil: time("02:40") } });
+    expect(step).toMatchObject({ kind: "note", state: { timetable: halfPast, settledUntil: time(start) } });
     const { state } = step as Step & { kind: "note" };
-    const later = contextAt("02:50", { timetable: halfPast });
-    expect(summarize(nextStep(state, later))).toEqual(["wait until 03:30"]);
+    const later = contextAt("02:50", { since, timetable: halfPast });
+    expect(summarize(nextStep(state, later))).toEqual(expected);
   });
 
   it("still starts a run that was due under the previous spec", () => {

@@ -110,6 +110,10 @@ describe("a schedule spec", () => {
     [{ cron: "0 0 */2 * MON" }, 'write "0 0 */2 * +MON" to require both, or "0 0 1-31/2 * MON" for either'],
     [{ cron: "0 0 9 1-7 * */7" }, 'write "0 0 9 1-7 * +*/7" to require both, or "0 0 9 1-7 * 0-6/7" for either'],
     [{ cron: "0 9:00-17:00 * * *" }, 'cron must not contain ":"'],
+    [{ cron: "0 0 * * 1/2" }, "1/2"],
+    [{ cron: "0 0 0 ? * MON/2" }, "MON/2"],
+    [{ cron: "60/5 * * * *" }, 'cron "60/5 * * * *"'],
+    [{ cron: "0/0 * * * *" }, 'cron "0/0 * * * *"'],
     [{ cron: "0 0 30 2 *" }, "matches no date"],
   ])("normalizeSpec() rejects %o", (spec, message) => {
     expect(() => normalizeSpec(spec, context)).toThrow(
@@ -161,6 +165,20 @@ describe("a schedule spec", () => {
 
   it("nextRuns() accepts a stored spec with an abbreviated time zone and a question mark as the month", () => {
     expect(nextRuns({ cron: "0 9 * * ? *", timeZone: "EST" }, 1)).toHaveLength(1);
+  });
+
+  it.each([
+    ["0 0/15 * * * *", "0 0-59/15 * * * *"],
+    ["0/5 * * * * ?", "0-59/5 * * * * ?"],
+    ["5/15 1/8 * * *", "5-59/15 1-23/8 * * *"],
+    ["1,10-20/5,30/10 * * * *", "1,10-20/5,30-59/10 * * * *"],
+    ["0 0 2/10 2/3 *", "0 0 2-31/10 2-12/3 *"],
+    ["0 0 1 FEB/3 *", "0 0 1 FEB-12/3 *"],
+    ["0 0 12 1/1 * ? 2030/2", "0 0 12 1-31/1 * ? 2030-9999/2"],
+    ["*/15 0-23/2 * * *", "*/15 0-23/2 * * *"],
+  ])("normalizeSpec() stores %s as %s, which has the same times", (cron, stored) => {
+    expect(normalizeSpec({ cron }, context).cron).toBe(stored);
+    expect(after({ cron }, "2026-01-01T00:00Z", 20)).toEqual(after({ cron: stored }, "2026-01-01T00:00Z", 20));
   });
 
   it("normalizeSpec() collapses whitespace and adds the default time zone", () => {

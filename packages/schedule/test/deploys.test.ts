@@ -10,7 +10,6 @@ type Deploy = readonly [at: string, spec: ScheduleSpec];
 const timeOf = (text: string): number => Date.parse(`2026-07-${text}Z`);
 const cron = (expression: string, timeZone = "UTC"): ScheduleSpec => ({ cron: expression, timeZone });
 const daily = (hour: number, timeZone?: string): ScheduleSpec => cron(`0 ${hour} * * *`, timeZone);
-const hourly = (minutes: string): ScheduleSpec => cron(`${minutes} * * * *`);
 
 /** The scheduled times of the runs that start. Each state passes through its stored form. */
 function runsOf(deploys: readonly Deploy[], until: string, catchUp: StepContext["catchUp"] = "latest"): string[] {
@@ -32,11 +31,12 @@ function runsOf(deploys: readonly Deploy[], until: string, catchUp: StepContext[
 }
 
 it.each<[string, ScheduleSpec, ScheduleSpec, string, string[]]>([
-  ["to an earlier hour", daily(18), daily(3), "10T12:00", ["09T18:00", "10T03:00"]],
+  ["to an earlier hour", daily(18), daily(3), "10T12:00", ["09T18:00"]],
+  ["from the evening to the next morning", daily(22), daily(4), "10T12:00", ["09T22:00"]],
   ["to a later hour", daily(3), daily(18), "10T12:00", ["09T03:00", "10T03:00", "10T18:00"]],
   ["past midnight", daily(23), daily(1), "10T12:00", ["09T23:00"]],
   ["to a zone in the west", daily(2), daily(2, "America/Los_Angeles"), "10T17:00", ["09T02:00", "10T02:00"]],
-  ["to a zone in the east", daily(23), daily(23, "Europe/Berlin"), "10T22:30", ["09T23:00", "10T21:00"]],
+  ["to a zone in the east", daily(23), daily(23, "Europe/Berlin"), "10T22:30", ["09T23:00"]],
   ["to times that include a later one", daily(18), cron("0 3,20 * * *"), "10T12:00", ["09T18:00", "10T20:00"]],
   [
     "from times that include an earlier one",
@@ -45,10 +45,10 @@ it.each<[string, ScheduleSpec, ScheduleSpec, string, string[]]>([
     "10T12:00",
     ["09T02:00", "09T18:00", "10T02:00"],
   ],
-  ["to an earlier weekday", cron("0 9 * * SAT"), cron("0 9 * * TUE"), "10T12:00", ["07T09:00"]],
-  ["to an earlier day of the month", cron("0 0 20 * *"), cron("0 0 1 * *"), "10T12:00", ["01T00:00"]],
+  ["to an earlier weekday", cron("0 9 * * SAT"), cron("0 9 * * TUE"), "10T12:00", []],
+  ["to an earlier day of the month", cron("0 0 20 * *"), cron("0 0 1 * *"), "10T12:00", []],
   ["from an interval beyond all dates", { every: "999999999d" }, { every: "1h" }, "10T22:30", ["10T23:00"]],
-])("nextStep() starts each run once if a deploy moves a job %s", (_, old, spec, at, runs) => {
+])("nextStep() starts no earlier time and every later time if a deploy moves a job %s", (_, old, spec, at, runs) => {
   expect(
     runsOf(
       [
@@ -60,49 +60,30 @@ it.each<[string, ScheduleSpec, ScheduleSpec, string, string[]]>([
   ).toEqual(runs);
 });
 
-it.each<[string, string, string, string[]]>([
-  ["18", "20", "3", ["10T00:03"]],
-  ["18", "3", "18", ["10T00:03"]],
-  ["18", "3", "20", ["10T00:03"]],
-  ["18", "3", "5", ["10T00:03"]],
-  ["3", "18", "11", ["10T00:03"]],
-  ["18", "3", "20,40", ["10T00:03", "10T00:20", "10T00:40"]],
-])("nextStep() with the minutes %s, then %s at :10, then %s at :12 starts %j", (first, second, third, runs) => {
+it.each(["latest", "all", "none"] as const)("nextStep() omits no time after a rollback with catchUp %s", (catchUp) => {
   const deploys: Deploy[] = [
-    ["10T00:01", hourly(first)],
-    ["10T00:10", hourly(second)],
-    ["10T00:12", hourly(third)],
+    ["10T01:00", daily(18)],
+    ["10T12:00", daily(3)],
+    ["10T13:00", daily(18)],
   ];
-  expect(runsOf(deploys, "10T01:00")).toEqual(runs);
+  expect(runsOf(deploys, "12T00:00", catchUp)).toEqual(["10T18:00", "11T18:00"]);
 });
 
 it.each([
-  ["latest", ["10T03:00", "11T18:00"]],
-  ["none", ["10T18:00", "11T18:00"]],
-] as const)("nextStep() starts one run a day after a rollback with catchUp %s", (catchUp, runs) => {
+  ["hour", daily(8)],
+  ["time zone", daily(18, "Asia/Tokyo")],
+])("nextStep() starts no time from before a schedule existed if its %s is corrected", (_, corrected) => {
   const deploys: Deploy[] = [
-    ["10T01:00", daily(18)],
-    ["10T12:00", daily(3)],
-    ["10T13:00", daily(18)],
+    ["10T12:00", daily(18)],
+    ["10T12:05", corrected],
   ];
-  expect(runsOf(deploys, "12T00:00", catchUp)).toEqual(runs);
+  expect(runsOf(deploys, "11T00:00", "all")).toEqual([]);
 });
 
-it("nextStep() starts the time that a rollback has omitted if a more frequent spec follows", () => {
-  const deploys: Deploy[] = [
-    ["10T01:00", daily(18)],
-    ["10T12:00", daily(3)],
-    ["10T13:00", daily(18)],
-    ["10T17:30", hourly("0")],
-  ];
-  expect(runsOf(deploys, "10T19:30")).toEqual(["10T03:00", "10T18:00", "10T19:00"]);
-});
-
-it("nextStep() omits no time of a more frequent spec at the end of a moved run's period", () => {
-  const deploys: Deploy[] = [
-    ["13T01:00", cron("0 9 * * FRI")],
-    ["15T12:00", cron("0 9 * * MON")],
-    ["18T12:00", daily(9)],
-  ];
-  expect(runsOf(deploys, "20T12:00")).toEqual(["13T09:00", "19T09:00", "20T09:00"]);
+it("parseState() keeps the rest of a state that has the unused fields moved and restoredUntil", () => {
+  const at = instant(timeOf("10T03:00"));
+  const fires = [{ at, by: "a", outcome: "done" }];
+  const state = { timetable: daily(3), settledUntil: at, fires, started: [[+at, +at]], revision: "5/2" };
+  const stored = { ...state, moved: { at: +at, period: "day 20644" }, restoredUntil: at };
+  expect(parseState(JSON.parse(JSON.stringify(stored)))).toEqual(state);
 });
