@@ -145,6 +145,16 @@ export const inspects = (address: (stdout: string) => URL): Expiry => {
 
 const printedPort = (stdout: string): URL => new URL(`http://127.0.0.1:${/port: (\d+)/.exec(stdout)?.[1]}/zk/`);
 
+/** Saves a change through the endpoint, over the version that the endpoint shows. */
+const savesFlag: Step = (_, running) =>
+  eventually(async () => {
+    const address = printedPort(running.stdout);
+    const version: unknown = await (await fetch(address)).json();
+    const body = JSON.stringify({ flag: crypto.randomUUID(), on: true, version });
+    expect((await fetch(address, { method: "POST", body })).status).toBe(200);
+    return true;
+  });
+
 /** The owner of each of the 64 shards has a token from the new session. */
 const ownsAllShards: Step = ({ client }) =>
   eventually(async () => (await new Shards(client, "/shards/orders", { count: 64 }).owners()).length === 64);
@@ -227,6 +237,7 @@ export const expiries: Readonly<Record<string, Expiry>> = {
     continues: (_, running) => running.waitForOutput(/^connected\n[^]*^connected\n/m),
   },
   "docs/operating/inspector.md#behind-your-own-login": inspects(printedPort),
+  "docs/reference/config.md#an-admin-endpoint": { ready: savesFlag, continues: savesFlag },
   "docs/recipes/leader.md#run-something-as-leader": keeps("/leaders/feed/", requests()),
   "docs/recipes/leader.md#leader-election": leadsAgain,
   "docs/recipes/leader.md#finding-the-leader": reports(leads("/leaders/feed"), "newcomer"),

@@ -25,6 +25,7 @@ const abbreviations = [
   "NodeOrigin",
   "TreeOrigin",
   "Parsed",
+  "EitherForm",
   "QueueConstructor",
   "SharedValueConstructor",
 ];

@@ -154,7 +154,7 @@ const waits: Readonly<Record<string, readonly Wait[]>> = {
       return seconds;
     },
   ],
-  "shutdown() waits for locks and taken items": [lock, takenItem].map((run) => stopping("shutdown", run)),
+  "shutdown() waits for close hooks, locks and taken items": [lock, takenItem].map((run) => stopping("shutdown", run)),
   "shutdown() waits for all of its steps": [
     async (server, options) => {
       const client = await open(server);
@@ -184,7 +184,9 @@ describe.for(rows.map((row) => [row.name, row] as const))("%s", ([name, { second
 
   test(`for twice as long if ${option} is raised as the manual says`, async () => {
     const options = { [option]: (2 * seconds + marginSeconds) * 1_000 };
-    for (const wait of waits[name] ?? []) await expectWait(wait, options, 2 * seconds);
+    // The advice also covers a holder that has never read its signal, for which the hooks wait a second less.
+    const spareSeconds = name.endsWith("before the close hooks") ? 1 : 0;
+    for (const wait of waits[name] ?? []) await expectWait(wait, options, 2 * seconds + spareSeconds);
   });
 });
 

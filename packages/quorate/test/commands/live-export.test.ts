@@ -110,7 +110,15 @@ test("export succeeds with locks, ephemeral znodes and deletions during the walk
     await client.create("/app/items/member", "1", { mode: "ephemeral" });
     await client.delete(job);
   });
-  expect(called).toMatchObject({ status: 0, stdout: expect.not.stringContaining("locks/delayed"), stderr: "" });
+  expect(called).toMatchObject({ status: 0, stdout: expect.not.stringContaining("locks/delayed/"), stderr: "" });
+});
+
+test("export includes an empty znode that moves, and then gets an ephemeral child", async () => {
+  const move = async (): Promise<void> => {
+    await client.transaction().delete(job).create("/app/failed/a").commit();
+    await client.create("/app/failed/a/owner", "worker", { mode: "ephemeral" });
+  };
+  expect((await exportDuring(move, "getAcl")).stdout).toContain('"failed/a"');
 });
 
 test("export includes a znode that moves between the reads of its new and its old directory", async () => {

@@ -10,7 +10,7 @@ import type { Output } from "../../cli/output.ts";
 import { safeLine, safeText } from "../../cli/safe-text.ts";
 import { requireStat } from "../../cli/stat.ts";
 import { findVersion, formatVersionArgument, parseVersionArgument, type VersionArgument } from "./kept-version.ts";
-import { openConfig, requireConfigOrHistory } from "./store.ts";
+import { openConfig, requireConfigOrHistory, textCodec } from "./store.ts";
 import { assertWritable } from "./validation.ts";
 
 interface Options {
@@ -66,7 +66,12 @@ export function diffConfig(): Command {
       if (file !== undefined && to !== undefined) throw new UsageError("specify at most one version with --file");
       // Without a second version, the current one is compared.
       await (to === undefined ? requireStat : requireConfigOrHistory)(client, path, signal);
-      await using watcher = await openConfig(client, path, {}, { signal, fallback: "", isLenient: true });
+      await using watcher = await openConfig(
+        client,
+        path,
+        {},
+        { signal, fallback: "", codec: textCodec({ isLenient: true }) },
+      );
       const versions = await watcher.history({ signal });
       const side = (version: VersionArgument | undefined, index: number): Side =>
         version === undefined

@@ -13,6 +13,7 @@ import {
   openConfig,
   requireConfigOrHistory,
   show,
+  textCodec,
   versionJson,
 } from "./store.ts";
 import { assertReadable, detectFormat, readableFormat } from "./validation.ts";
@@ -59,7 +60,9 @@ export function watchConfig(): Command {
   return setConnectedAction<[string], ConfigOptions>(command, async ({ client, out, signal }, [path], options) => {
     out.note(`watching ${safeLine(path)}; press Ctrl-C to stop`);
     // Blocks until the configuration exists.
-    await using watcher = await out.withoutProgress(openConfig(client, path, options, { signal, isLenient: true }));
+    await using watcher = await out.withoutProgress(
+      openConfig(client, path, options, { signal, codec: textCodec({ isLenient: true }) }),
+    );
     await out.withoutProgress(async () => {
       let { format } = options;
       for await (const version of watcher.watch({ signal })) {
@@ -99,7 +102,11 @@ export function configHistory(): Command {
     await requireConfigOrHistory(client, path, signal);
     const unreadable = new Set<string>();
     const reader = readablePart(client, unreadable);
-    await using watcher = await openConfig(reader, path, options, { signal, fallback: "", isLenient: true });
+    await using watcher = await openConfig(reader, path, options, {
+      signal,
+      fallback: "",
+      codec: textCodec({ isLenient: true }),
+    });
     const versions = await watcher.history({ signal });
     const rows = versions.map(({ version, time, author, rollbackOf, value }) => [
       String(version),
