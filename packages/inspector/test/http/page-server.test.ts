@@ -164,7 +164,7 @@ test("POST /change returns the problem and the position of a syntax error as fie
   expect(JSON.parse(response.text).error).toEqual({
     code: "CHANGE_REFUSED",
     message: `edit /config/pool: ${message}`,
-    invalidText: { message, position: { line: 2, column: 8 } },
+    invalidText: { message, position: { line: 2, column: 8 }, mayBeOtherFormat: true },
   });
 });
 

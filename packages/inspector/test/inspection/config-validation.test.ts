@@ -36,6 +36,9 @@ test.each([
   ["a: 1", "", /is empty/],
   ["a=b", "a: b", /is yaml, but the configuration is properties/],
   ["a: [", "a: [1", /not valid yaml/],
+  ["a: [", "", /is empty/],
+  ["{oops", "a: 1", /not valid json/],
+  ["{oops", "plain words", /not valid json/],
 ])("edit-config does not replace %j with %j, unless the format is text", async (before, text, message) => {
   const path = await stored(before);
   const change = { do: "edit-config", path, text, version: 0 } as const;
@@ -48,8 +51,7 @@ test.each([
 
 test.each([
   ["a: [", "a: [1]"],
-  ["{oops", "a: 1"],
-  ["{oops", "plain words"],
+  ["{oops", "{}"],
   ["Welcome to the shop", "Closed: back at [noon"],
 ])("edit-config replaces the broken or plain text %j with %j", async (before, text) => {
   const path = await stored(before);
