@@ -1,3 +1,4 @@
+import type { Logger } from "../diagnostics/logger.ts";
 import { sharedState } from "../runtime/realm.ts";
 
 /** One process of a simulation, on its own machine. */
@@ -8,6 +9,8 @@ export interface SimulatedHost {
 
 /** Separates the code of a running simulation from the real clients in the same thread. */
 export interface SimulationScope {
+  /** The logger of the current run's clients without the `logger` option. */
+  readonly logger?: Logger | undefined;
   /** Whether the calling code belongs to the simulation. */
   isInside(): boolean;
   /** Runs a callback, and everything that it starts, outside the simulation. */
@@ -31,6 +34,11 @@ export function isSimulationRunning(): boolean {
 /** Whether the calling code belongs to a simulation. */
 export function isSimulated(): boolean {
   return state.scope?.isInside() === true;
+}
+
+/** The logger that the running simulation has for its clients. */
+export function simulationLogger(): Logger | undefined {
+  return state.scope?.logger;
 }
 
 /** The host that the calling code belongs to. Undefined outside a simulation. */

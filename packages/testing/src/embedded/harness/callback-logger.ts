@@ -19,20 +19,25 @@ function isAssertionError(error: unknown): error is Error {
   return name === "AssertionError" || "matcherResult" in error || type?.name === "JestExtendError";
 }
 
-function print(message: string, error: Error | undefined): void {
+/** Tests cause faults on purpose, but a callback's own error is usually a bug or a failed assertion. */
+export function printCallbackError(message: string, error: Error | undefined): void {
   const isFault = error instanceof QuorateError ? !isMisuse(error) : error?.name === "AbortError";
   // Not through the console: some suites fail on any console output.
   if (error !== undefined && !isFault) processLogger().error(message, { error });
 }
 
-/** Tests cause faults on purpose, but a callback's own error is usually a bug or a failed assertion. */
-export function callbackLogger(onFailedAssertion: (error: Error) => void): Logger {
+/**
+ * A logger that reports the assertions that fail in callbacks, whose errors Quorate catches and logs.
+ *
+ * @param print receives every warning and error
+ */
+export function callbackLogger(onFailedAssertion: (error: Error) => void, print?: typeof printCallbackError): Logger {
   const log = (message: string, { error }: { readonly error?: Error } = {}): void => {
     // An invalid entry has a cause only if the filter of a discovery has thrown.
     const isInvalidEntry = error instanceof QuorateError && error.code === "INVALID_ENTRY";
     const thrown = isInvalidEntry ? error.cause : error;
     if (isAssertionError(thrown)) onFailedAssertion(thrown);
-    print(message, error);
+    print?.(message, error);
   };
   // Any other logger would receive a copy of the error, without Jest's `matcherResult`.
   return rawLogger({ debug() {}, info() {}, warn: log, error: log });

@@ -1,7 +1,7 @@
 import { inspect } from "node:util";
 import type { Logger } from "@quorate/core";
 import { type ArmedFault, armedFaultListeners } from "../../proxy/armed-faults.ts";
-import { callbackLogger } from "./callback-logger.ts";
+import { callbackLogger, printCallbackError } from "./callback-logger.ts";
 
 /** Where the tests of one TestZooKeeper run. */
 export interface TestScope {
@@ -19,7 +19,7 @@ export class TestRecord {
   #failedAssertion: Error | undefined;
   readonly logger: Logger = callbackLogger((error) => {
     this.#failedAssertion ??= error;
-  });
+  }, printCallbackError);
 
   constructor(scope: TestScope) {
     this.#scope = scope;

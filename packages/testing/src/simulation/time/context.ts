@@ -1,4 +1,5 @@
 import { AsyncLocalStorage } from "node:async_hooks";
+import type { Logger } from "@quorate/core";
 import type { SimulationScope } from "@quorate/core/internal";
 import type { Host } from "./host.ts";
 
@@ -11,6 +12,8 @@ export class SimulationContext implements SimulationScope {
   readonly #default: "simulation" | "real";
   /** The host that runs the test in the current world. It owns all simulated code that no other host has started. */
   testHost: Host | undefined;
+  /** The default logger of the current world's clients. */
+  logger: Logger | undefined;
 
   /**
    * @param owner the owner of code without a context. Pass `"simulation"` for a suite that runs entirely inside a
