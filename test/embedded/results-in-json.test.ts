@@ -147,3 +147,72 @@ test.each(["json", "yaml", "toml"] as const)(
     expect(await stored("/result", result)).toBe(await stored("/spread", { ...result }));
   },
 );
+
+const inJson = (value: unknown): unknown => JSON.parse(JSON.stringify(value));
+
+test.each([
+  ["UTF-8 as a string", Buffer.from("é:80"), "é:80", undefined],
+  ["other bytes as base64", Buffer.from([0xc3]), "ww==", "base64"],
+])("JSON.stringify() of a result writes %s", async (_, data, text, encoding) => {
+  await using server = await EmbeddedServer.start();
+  await using client = await connect(server.connectString, { logger: false });
+  const group = new Group(client, "/group");
+  await group.join("a", data);
+  const latch = new LeaderLatch(client, "/leader");
+  const leader = await latch.run(async (term) => {
+    await term.proclaim(data);
+    return await latch.leader();
+  });
+  const queue = new Queue(client, "/queue", { codec: "bytes" });
+  await queue.put(data);
+  const listed = await queue.list();
+  const item = await queue.take();
+  await item.deadLetter(new Error("invalid"));
+  const shared = await new SharedValue(client, "/shared", { codec: "bytes" }).set(data);
+  const items = [...listed, ...(await queue.failed.list())];
+  const expected = { data: text, encoding };
+  for (const result of [...(await group.members()), leader, ...items]) {
+    const json = inJson(result) as Record<string, unknown>;
+    expect({ data: json["data"], encoding: json["encoding"] }).toEqual(expected);
+  }
+  for (const result of [...items, item, shared]) expect(inJson(result)).toHaveProperty("value", inJson(expected));
+});
+
+test("JSON.stringify() writes bytes inside a result's value as an object, and keeps the value's own encoding", async () => {
+  await using server = await EmbeddedServer.start();
+  await using client = await connect(server.connectString, { logger: false });
+  await client.create("/r", '{"data":"ww==","encoding":"der"}');
+  const schema = z.object({ data: z.string().transform((text) => Buffer.from(text, "base64")), encoding: z.string() });
+  expect(inJson(await new SharedValue(client, "/r", { schema }).get())).toMatchObject({
+    value: { data: { data: "ww==", encoding: "base64" }, encoding: "der" },
+  });
+});
+
+test("put() rejects the bytes of a listed or claimed item, as it rejects any bytes", async () => {
+  await using server = await EmbeddedServer.start();
+  await using client = await connect(server.connectString, { logger: false });
+  const queue = new Queue(client, "/queue", { codec: "bytes" });
+  await queue.put(Buffer.from("job"));
+  const listed = await queue.list();
+  for (const item of [...listed, await queue.take()])
+    await expect(new Queue(client, "/r").put(item)).rejects.toThrow("is binary");
+});
+
+test("JSON.stringify() writes a term without its promises", async () => {
+  await using server = await EmbeddedServer.start();
+  await using client = await connect(server.connectString, { logger: false });
+  await new LeaderLatch(client, "/r").run((term) => {
+    expect(inJson(term)).toMatchObject({ fencingToken: String(term.fencingToken) });
+    expect(JSON.stringify(term)).not.toContain("{}");
+  });
+});
+
+test("JSON.stringify() writes only the id and the timeout of a session, also after it has ended", async () => {
+  await using server = await EmbeddedServer.start();
+  await using client = await connect(server.connectString, { logger: false });
+  const { session } = client;
+  const expected = { id: String(session.id), negotiatedTimeoutMs: session.negotiatedTimeoutMs };
+  expect(inJson(session)).toEqual(expected);
+  await client.close();
+  expect(inJson(session)).toEqual(expected);
+});

@@ -1,4 +1,6 @@
+import { types } from "node:util";
 import { isPlainObject } from "../runtime/realm.ts";
+import { jsonData } from "./json-data.ts";
 
 let isEncoding = false;
 
@@ -7,21 +9,23 @@ const descriptor: PropertyDescriptor = {
   writable: true,
   configurable: true,
   value: function toJSON(this: object): object {
-    return isEncoding ? this : fieldsInJson(this);
+    return resultInJson(this);
   },
 };
 
 /**
- * Makes `JSON.stringify()` write the bigints in a recipe's result as decimal strings. The method is an own property
- * that is not enumerable, so spreads and deep equality do not see it. A copy of the result needs another call.
+ * Makes `JSON.stringify()` write the bigints in a recipe's result as decimal strings, and its bytes as the command's
+ * `--json` does. The method is an own property that is not enumerable, so spreads and deep equality do not see it. A copy
+ * of the result needs another call.
  */
 export function withJson<Result extends object>(result: Result): Result {
   return Object.defineProperty(result, "toJSON", descriptor);
 }
 
 /**
- * Calls a serializer so that it writes a recipe's result as plain data, with its bigints. A serializer calls `toJSON()`
- * before its replacer, so a replacer cannot do that. It applies only to the synchronous part of `encode`.
+ * Calls a serializer so that it writes a recipe's result as plain data, with its bigints and bytes. A serializer
+ * calls `toJSON()` before its replacer, so a replacer cannot do that. It applies only to the synchronous part of
+ * `encode`.
  */
 export function withPlainResults<Encoded>(encode: () => Encoded): Encoded {
   const wasEncoding = isEncoding;
@@ -39,12 +43,23 @@ export function hasToJson(value: unknown): value is { toJSON(key: string): unkno
   return typeof method === "function" && method !== descriptor.value;
 }
 
+/**
+ * What `toJSON()` of a result returns. Its field `data` gets the sibling `encoding` if it needs one. Any other bytes
+ * become an object with those two fields, because a sibling could collide with a field of the application's value.
+ */
+export function resultInJson(result: object): object {
+  if (isEncoding) return result;
+  const { data } = result as { readonly data?: unknown };
+  return fieldsInJson(types.isUint8Array(data) ? { ...result, ...jsonData(data) } : result);
+}
+
 function fieldsInJson(object: object): object {
   return Object.fromEntries(Object.entries(object).map(([key, field]) => [key, inJson(field)]));
 }
 
 function inJson(value: unknown): unknown {
   if (typeof value === "bigint") return String(value);
+  if (types.isUint8Array(value)) return jsonData(value);
   if (Array.isArray(value)) return value.map(inJson);
   if (typeof value !== "object" || value === null) return value;
   return isPlainObject(value) && !Object.hasOwn(value, "toJSON") ? fieldsInJson(value) : value;

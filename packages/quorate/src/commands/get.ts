@@ -1,6 +1,7 @@
+import { jsonData } from "@quorate/core/internal";
 import type { Command } from "commander";
 import { serverCommand, setConnectedAction } from "../cli/command.ts";
-import { formatData, jsonData } from "../cli/safe-text.ts";
+import { formatData } from "../cli/data-text.ts";
 import { statJson, statRows } from "../cli/stat.ts";
 
 interface Options {

@@ -1,11 +1,12 @@
-import { joinPath } from "@quorate/core/internal";
+import { joinPath, jsonData } from "@quorate/core/internal";
 import type { LeaderLatch } from "@quorate/leader";
 import type { Command } from "commander";
 import { serverCommand, setConnectedAction } from "../cli/command.ts";
+import { previewData } from "../cli/data-text.ts";
 import { ExitStatus } from "../cli/exit-status.ts";
 import { reportIncomplete } from "../cli/incomplete.ts";
 import type { Run } from "../cli/run.ts";
-import { jsonData, previewData, safeLine } from "../cli/safe-text.ts";
+import { safeLine } from "../cli/safe-text.ts";
 import { isoTime, timeOfDay, wallClockMs } from "../cli/time.ts";
 import { existsJson, noteIdlePath } from "./listings/idle-path.ts";
 import type { Connected } from "./listings/listing.ts";

@@ -1,8 +1,10 @@
+import { jsonData } from "@quorate/core/internal";
 import type { Command } from "commander";
 import { serverCommand, setConnectedAction } from "../cli/command.ts";
+import { previewData } from "../cli/data-text.ts";
 import { reportIncomplete } from "../cli/incomplete.ts";
 import { parseCount } from "../cli/option-values.ts";
-import { jsonData, previewData, safeLine } from "../cli/safe-text.ts";
+import { safeLine } from "../cli/safe-text.ts";
 import { kindOf } from "../cli/stat.ts";
 
 interface Options {

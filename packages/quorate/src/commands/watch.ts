@@ -1,7 +1,9 @@
 import { NoAuthError, NoNodeError, type WatchMode, type Znode, type ZnodeEvent } from "@quorate/core";
+import { jsonData } from "@quorate/core/internal";
 import { type Command, Option } from "commander";
 import { type Connected, serverCommand, setConnectedAction } from "../cli/command.ts";
-import { jsonData, previewData, safeLine } from "../cli/safe-text.ts";
+import { previewData } from "../cli/data-text.ts";
+import { safeLine } from "../cli/safe-text.ts";
 import { isoTime, timeOfDay, wallClockMs } from "../cli/time.ts";
 
 interface Options {

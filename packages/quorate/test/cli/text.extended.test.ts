@@ -1,12 +1,14 @@
 import { execFileSync } from "node:child_process";
 import { digestAcl } from "@quorate/core";
+import { jsonData } from "@quorate/core/internal";
 import { expect, test } from "vitest";
 import { aclText, parseAcl } from "../../src/cli/acl-text.ts";
 import { parseIdentities } from "../../src/cli/connection.ts";
+import { formatData, hexDump, previewData } from "../../src/cli/data-text.ts";
 import { dataOf, parseExportedTree } from "../../src/cli/export-format.ts";
 import { parseDuration } from "../../src/cli/option-values.ts";
 import { toJson } from "../../src/cli/output.ts";
-import { formatData, hexDump, jsonData, previewData, safeLine, safeText } from "../../src/cli/safe-text.ts";
+import { safeLine, safeText } from "../../src/cli/safe-text.ts";
 import { formatDuration } from "../../src/cli/time.ts";
 
 test("safeLine() and safeText() escape control and bidirectional characters", () => {

@@ -104,16 +104,18 @@ export async function readItems<Value, Extra extends object>(
         const message = `list ${directory}: the decoded values exceed ${maxListedBytes} bytes; pass a limit of at most ${seen.length}`;
         throw new TooLargeError(message, { op: "list", path: directory });
       }
-      seen.push({
-        id: itemId(item, znode.stat),
-        jobId: jobIdOf(item, znode.stat),
-        priority: item.priority,
-        attempts: attemptsSoFar(item, znode.stat),
-        value,
-        isValid: decoded.kind === "value",
-        data: znode.data,
-        ...extra,
-      });
+      seen.push(
+        withJson({
+          id: itemId(item, znode.stat),
+          jobId: jobIdOf(item, znode.stat),
+          priority: item.priority,
+          attempts: attemptsSoFar(item, znode.stat),
+          value,
+          isValid: decoded.kind === "value",
+          data: znode.data,
+          ...extra,
+        }),
+      );
     }
   }
   return seen;

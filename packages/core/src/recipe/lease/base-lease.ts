@@ -1,3 +1,5 @@
+import { types } from "node:util";
+import { resultInJson } from "../../value/with-json.ts";
 import type { Lease } from "./lease.ts";
 import { findState, LeaseState, stateKey } from "./lease-state.ts";
 
@@ -29,19 +31,20 @@ export abstract class BaseLease {
     return this.#state.signal;
   }
 
-  /** For logs. The token is a string. */
+  /** For logs. The token is a string, bytes appear as in a recipe's result, and promises are omitted. */
   toJSON(): object {
     const json: Record<string, unknown> = {};
     for (const key of Object.keys(this)) {
       // A log must not create the signal, or make a passed deadline final.
       if (key === "signal" || key === "validUntil") continue;
       const value: unknown = Reflect.get(this, key);
+      if (types.isPromise(value)) continue;
       if (key === "fencingToken") json[key] = String(value);
       else if (key === "fencingTokens" && value instanceof Map) {
         json[key] = Object.fromEntries(Array.from(value, ([path, token]) => [path, String(token)]));
       } else json[key] = value;
     }
-    return json;
+    return resultInJson(json);
   }
 }
 

@@ -1,11 +1,12 @@
-import { hex, joinPath } from "@quorate/core/internal";
+import { hex, joinPath, jsonData } from "@quorate/core/internal";
 import type { FailedItem, ListedItem, SeenItem } from "@quorate/sync";
 import type { Command } from "commander";
 import { serverCommand, setConnectedAction } from "../../cli/command.ts";
+import { previewData } from "../../cli/data-text.ts";
 import { noneFound, reportIncomplete } from "../../cli/incomplete.ts";
 import { parseCount } from "../../cli/option-values.ts";
 import { readablePart } from "../../cli/readable-part.ts";
-import { jsonData, previewData, safeLine } from "../../cli/safe-text.ts";
+import { safeLine } from "../../cli/safe-text.ts";
 import { formatDuration, isoTime, wallClockMs } from "../../cli/time.ts";
 import { existsJson, noteIdlePath } from "../listings/idle-path.ts";
 
