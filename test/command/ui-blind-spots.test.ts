@@ -145,6 +145,36 @@ describe.skipIf(!hasChromium)("quorate ui", () => {
     await expectTexts(".nothing", ["No matches."]);
   });
 
+  test("says that the filter skips the dead letters after the newest 100", async () => {
+    await createMany(101, "/app/queue/failed/q100-", (index) => `order ${index}.`);
+    await client.create("/app/queue/items");
+    await show();
+    await page.locator("#queue").waitFor();
+    await page.getByRole("searchbox").fill("order 0.");
+    expect(await page.locator(".nothing").innerText()).toContain("newest 100 dead letters");
+  });
+
+  test("keeps the banner after a reconnect until it has read the tree again", async () => {
+    await using candidate = await connect(server.connectString);
+    await candidate.create("/app/leader/a-latch-", "anna", { mode: "ephemeral-sequential", parents: true });
+    await show();
+    await page.locator("#leader").getByText("anna").waitFor();
+    // Records what the page shows at the moment when the banner goes.
+    await page.evaluate(`new MutationObserver(() => {
+      if (document.querySelector(".outage p") !== null) window.banner = document.querySelector(".outage").innerText;
+      else if (window.banner) window.shown ??= [window.banner, document.querySelector("main").innerText];
+    }).observe(document.body, { childList: true, characterData: true, subtree: true })`);
+    server.delay(200);
+    server.dropConnections();
+    server.expireSession(candidate.session.id);
+    await eventually(() => page.evaluate<boolean>("window.shown !== undefined"));
+    const [banner, shown] = await page.evaluate<string[]>("window.shown");
+    server.delay(0);
+    expect(shown).not.toContain("anna");
+    expect(shown).toContain("no leader");
+    expect(banner).toContain("reading the tree again");
+  });
+
   test("says that the history is inexact after an outage", async () => {
     await show();
     await page.getByRole("link", { name: "Over time" }).click();

@@ -5,6 +5,8 @@ import { Inspection } from "../../packages/inspector/src/inspection/inspection.t
 import { Reader } from "../../packages/inspector/test/inspection/support/reader.ts";
 import { eventually } from "../support/eventually.ts";
 import { type Servers, startServers } from "../support/servers/servers.ts";
+import { Routes } from "./support/routes.ts";
+import { withoutQuorum } from "./support/without-quorum.ts";
 
 let ensemble: Servers;
 
@@ -48,4 +50,31 @@ test("the inspector reports the loss of a server and of the quorum, and ends no 
     ["/held", undefined],
     ["/later", undefined],
   ]);
+});
+
+test("the inspector reports a connection after a lost quorum only when it has read the tree again", async () => {
+  await using routes = await Routes.open(ensemble);
+  await using client = await connect(routes.connectString);
+  const election = "/outage/leader";
+  const leader = await client.create(`${election}/a-latch-`, "anna", { mode: "persistent-sequential", parents: true });
+  await using inspection = await Inspection.open(client, { path: "/outage" });
+  await using reader = new Reader(inspection);
+  await eventually(() => reader.item("leader", election)?.leader !== undefined);
+
+  await withoutQuorum(ensemble, async () => {
+    await eventually(() => reader.last?.connection !== "connected");
+    // Keeps the inspector away until the leader is gone.
+    routes.mode = "refuse";
+    routes.cut();
+  });
+  await using other = await connect(ensemble.connectString);
+  await other.delete(leader.path);
+  const start = reader.updates.length;
+  routes.mode = "pass";
+  await eventually(() => reader.last?.connection === "connected");
+  const since = reader.updates.slice(start);
+  const untilConnected = since.slice(0, since.findIndex(({ connection }) => connection === "connected") + 1);
+  const shown = untilConnected.flatMap(({ put }) => put).findLast(({ path }) => path === election);
+  expect(shown).toMatchObject({ kind: "leader" });
+  expect(shown).not.toHaveProperty("leader.id");
 });

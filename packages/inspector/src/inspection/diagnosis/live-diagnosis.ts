@@ -56,9 +56,14 @@ export class LiveDiagnosis {
     this.#itemAt = itemAt;
   }
 
+  /** Whether there are changes that `refresh()` has not processed yet. */
+  get isChanged(): boolean {
+    return this.#changed.size > 0;
+  }
+
   /** When `refresh()` has work again. */
   get nextMs(): number {
-    if (this.#changed.size > 0) return 0;
+    if (this.isChanged) return 0;
     let earliestMs = Number.POSITIVE_INFINITY;
     for (const { nextMs } of this.#entries.values()) earliestMs = Math.min(earliestMs, nextMs);
     return earliestMs;
