@@ -3,7 +3,7 @@ import { type Client, connect } from "@quorate/core";
 import { LeaderLatch } from "@quorate/leader";
 import { Mutex } from "@quorate/lock";
 import { EmbeddedServer } from "@quorate/testing";
-import type { Page } from "playwright-core";
+import type { Locator, Page } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
 import { hasChromium, type InspectorPage, openInspector } from "./support/page.ts";
@@ -139,7 +139,42 @@ describe.skipIf(!hasChromium)("quorate ui during an incident", () => {
     expect(await changes.filter({ hasText: "/billing/leader" }).count()).toBe(1);
   });
 
-  test("Back in the tree restores the expanded list and the position", async () => {
+  test("keeps a forced release in the recent changes while another lock is busy", async () => {
+    await visit("#time?q=/shop/&unchanged=1");
+    const rowsOf = (name: string): Locator => page.locator(".changes li", { hasText: `/shop/${name}` });
+    const hold = (name: string): Promise<unknown> =>
+      client.create(`/shop/${name}/a-lock-`, name, { mode: "ephemeral-sequential", parents: true });
+    await hold("forced");
+    await page.locator('.bar[title^="forced:"]').waitFor();
+    await client.delete("/shop/forced", { recursive: true });
+    await rowsOf("forced").waitFor();
+    // Readers hold a lock together, so one step ends many holds.
+    const readers = Array.from({ length: 25 }, () =>
+      client.create("/shop/busy/a__READ__", "busy", { mode: "ephemeral-sequential", parents: true }),
+    );
+    await Promise.all(readers);
+    await eventually(async () => expect(await page.locator('.bar[title^="busy:"]').count()).toBe(25));
+    await client.delete("/shop/busy", { recursive: true });
+    await eventually(async () => expect(await page.locator('.bar.lasts[title^="busy:"]').count()).toBe(0));
+    expect([await rowsOf("forced").count(), await rowsOf("busy").count()]).toEqual([1, 19]);
+  });
+
+  test("Back in search results restores the position and the focus", async () => {
+    await client.create("/many");
+    await Promise.all(Array.from({ length: 80 }, (_, index) => client.create(`/many/hit${100 + index}`)));
+    await visit("#tree?q=hit1");
+    await eventually(async () => expect(await page.locator(".children a").count()).toBe(80));
+    const result = page.locator(".children a").nth(60);
+    await result.focus();
+    const position = await result.boundingBox();
+    await page.keyboard.press("Enter");
+    await page.getByText("No children.").waitFor();
+    await page.goBack();
+    await result.and(page.locator(":focus")).waitFor();
+    expect(await result.boundingBox()).toEqual(position);
+  });
+
+  test("Back in the tree restores the expanded list, the position and the focus", async () => {
     await client.create("/big");
     await Promise.all(Array.from({ length: 250 }, (_, index) => client.create(`/big/n${1000 + index}`)));
     await visit("#tree/big");
@@ -151,6 +186,7 @@ describe.skipIf(!hasChromium)("quorate ui during an incident", () => {
     await page.getByText("No children.").waitFor();
     await page.goBack();
     await eventually(async () => expect(await child.boundingBox()).toEqual(position));
+    expect(await page.locator(":focus").allTextContents()).toEqual(["n1230"]);
   });
 
   test("the tree says only that a missing znode does not exist", async () => {

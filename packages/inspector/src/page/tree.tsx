@@ -1,6 +1,6 @@
-import { useSignal } from "@preact/signals";
+import { type ReadonlySignal, useSignal } from "@preact/signals";
 import type { JSX } from "preact";
-import { useEffect, useRef } from "preact/hooks";
+import { useLayoutEffect, useRef } from "preact/hooks";
 import type { TreePage, ZnodeView } from "../view.ts";
 import { beat } from "./clock.ts";
 import { counted, formatBytes } from "./format.ts";
@@ -108,27 +108,41 @@ async function loadPages(path: string, count: number, signal: AbortSignal): Prom
   return pages;
 }
 
-/** How the user left a list of children. It is kept in the entry of the browser's history, for Back. */
+/** How the user left a list of children or of search results. It is kept in the entry of the browser's history, for Back. */
 interface ListState {
   readonly pages: number;
   readonly scrollY: number;
+  /** The target of the link that the user followed. */
+  readonly href: string | undefined;
 }
 
-function Children({ path }: { readonly path: string }): JSX.Element {
-  const left = useRef(history.state as ListState | null).current;
-  const count = useSignal(left?.pages ?? 1);
-  const { value, failure } = useRefreshed(`${path} ${count.value}`, (signal) => loadPages(path, count.value, signal));
-  const pages = value.value ?? [];
-  const children = pages.flatMap((page) => page.children);
-  const isLoaded = pages.length > 0;
-  useEffect(() => {
+const savedList = (): ListState | null => history.state as ListState | null;
+
+/** Restores the position and the focus when a list has loaded after Back, and saves them for the next time. */
+function useSavedPosition(isLoaded: boolean, pages?: ReadonlySignal<number>): void {
+  useLayoutEffect(() => {
     if (!isLoaded) return undefined;
-    if (left !== null) scrollTo(0, left.scrollY);
-    // A click precedes the navigation, after which the entry can no longer be changed.
-    const save = (): void => history.replaceState({ pages: count.value, scrollY } satisfies ListState, "");
+    const left = savedList();
+    if (left !== null) {
+      scrollTo(0, left.scrollY);
+      [...document.links].find(({ href }) => href === left.href)?.focus({ preventScroll: true });
+    }
+    // A click, also by the Enter key, precedes the navigation, after which the entry can no longer be changed.
+    const save = ({ target }: Event): void => {
+      const href = (target as Element).closest("a")?.href;
+      history.replaceState({ pages: pages?.value ?? 1, scrollY, href } satisfies ListState, "");
+    };
     addEventListener("click", save);
     return () => removeEventListener("click", save);
   }, [isLoaded]);
+}
+
+function Children({ path }: { readonly path: string }): JSX.Element {
+  const count = useSignal(savedList()?.pages ?? 1);
+  const { value, failure } = useRefreshed(`${path} ${count.value}`, (signal) => loadPages(path, count.value, signal));
+  const pages = value.value ?? [];
+  const children = pages.flatMap((page) => page.children);
+  useSavedPosition(pages.length > 0, count);
   return (
     <section aria-labelledby="children-title">
       <h2 id="children-title">Children</h2>
@@ -235,6 +249,7 @@ function Facts({ znode }: { readonly znode: ZnodeView }): JSX.Element {
 function Found({ text }: { readonly text: string }): JSX.Element {
   const { value, failure } = useRefreshed(text, async () => ({ text, ...(await server.search(text)) }));
   const result = value.value;
+  useSavedPosition(result !== undefined);
   return (
     <section aria-labelledby="found-title" aria-live="polite">
       <h2 id="found-title">Results</h2>
