@@ -167,7 +167,7 @@ test.each([
   await queue.put(data);
   const listed = await queue.list();
   const item = await queue.take();
-  await item.deadLetter(new Error("invalid"));
+  await item.deadLetter({ reason: "invalid" });
   const shared = await new SharedValue(client, "/shared", { codec: "bytes" }).set(data);
   const items = [...listed, ...(await queue.failed.list())];
   const expected = { data: text, encoding };
