@@ -70,6 +70,13 @@ describe.skipIf(!hasChromium)("the repair of a configuration in Chromium", () =>
     expect(await save()).toContain(`Not saved: the text ${problem}`);
   });
 
+  test("Save over an emptied configuration validates in the format of its last text", async () => {
+    await show('{"a":1}', "");
+    await edit('{"a":2,}');
+    expect(await page.locator(".config-editor option:checked").textContent()).toBe("JSON (detected)");
+    expect(await save()).toContain("Not saved: the text is not valid json");
+  });
+
   test.each(["", "a: off"])("the rejection of %j does not mention the Format menu", async (typed) => {
     await show("a: 1");
     await edit(typed);

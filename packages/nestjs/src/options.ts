@@ -1,6 +1,6 @@
 import { Logger } from "@nestjs/common";
 import { type ConnectOptions, InvalidArgumentError } from "@quorate/core";
-import { checkNumber, invalidArgument } from "@quorate/core/internal";
+import { checkNumber, invalidArgument, isSimulated } from "@quorate/core/internal";
 
 /** The options of `connect()`, and those of the module. */
 export interface QuorateModuleOptions extends ConnectOptions {
@@ -52,7 +52,8 @@ export function resolveOptions(options: QuorateModuleOptions): ResolvedOptions {
   if (typeof options !== "object" || options === null) {
     throw new InvalidArgumentError(`options must be an object, got ${typeof options}`, context);
   }
-  const { servers, shutdownTimeoutMs, logger = defaultLogger(), ...others } = options;
+  // A simulation learns of failed assertions through the client's own default logger.
+  const { servers, shutdownTimeoutMs, logger = isSimulated() ? undefined : defaultLogger(), ...others } = options;
   if (typeof servers !== "string" && !Array.isArray(servers))
     throw invalidArgument("servers", "a connect string or an array of servers", servers, context);
   if (shutdownTimeoutMs !== undefined)

@@ -36,6 +36,7 @@ export class Items {
   readonly #items = new Map<string, Item>();
   /** The sites to recompute, by key. */
   readonly #changed = new Map<string, Site>();
+  #processedCount = 0;
   /** Items that will change at a known time without any znode changing. */
   readonly #due = new Map<string, Site & { readonly atMs: number }>();
 
@@ -57,6 +58,13 @@ export class Items {
   /** Whether there are changes that `refresh()` has not processed yet. */
   get isChanged(): boolean {
     return this.#changed.size > 0;
+  }
+
+  /** Returns a function that tells whether `refresh()` has yet to process a change that is pending now. */
+  trackPending(): () => boolean {
+    // `refresh()` processes the changes in the order of their arrival.
+    const end = this.#processedCount + this.#changed.size;
+    return () => this.#processedCount < end;
   }
 
   at(kind: ItemKind, path: string): Item | undefined {
@@ -95,6 +103,7 @@ export class Items {
     const startedAt = performance.now();
     for (const [key, site] of this.#changed) {
       this.#changed.delete(key);
+      this.#processedCount++;
       const change = this.#recompute(key, site);
       if (change !== undefined) changes.push(change);
       if (performance.now() - startedAt > maxRefreshMs) break;

@@ -8,10 +8,11 @@ import { Schedule } from "@quorate/schedule";
 import { Shards } from "@quorate/shards";
 import { Queue } from "@quorate/sync";
 import { EmbeddedServer } from "@quorate/testing";
-import { beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, test, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import { Inspection } from "../../src/inspection/inspection.ts";
+import { Items } from "../../src/inspection/items.ts";
 import { Reader } from "./support/reader.ts";
 
 let server: EmbeddedServer;
@@ -265,4 +266,13 @@ test("updates() ends when the signal aborts during loading, and when the client 
   await own.close();
   await reading;
   await otherInspection.close();
+});
+
+test("updates() reports a connection after a reconnect, although new changes are always pending", async () => {
+  await eventually(() => reader.last?.complete === true);
+  using _busy = vi.spyOn(Items.prototype, "isChanged", "get").mockReturnValue(true);
+  server.dropConnections();
+  await eventually(() => reader.updates.some(({ complete, connection }) => complete && connection !== "connected"));
+  await eventually(() => reader.last?.connection === "connected");
+  expect(client.state).toBe("connected");
 });

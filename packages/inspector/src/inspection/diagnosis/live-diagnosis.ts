@@ -35,6 +35,7 @@ export class LiveDiagnosis {
   readonly #entries = new Map<string, Entry>();
   /** The items to diagnose again, by key, in their last known state. */
   readonly #changed = new Map<string, Item>();
+  #processedCount = 0;
   /** By the path of an existing queue or group of shards. */
   readonly #progress = new Map<string, ObservedProgress>();
   readonly #createdAt = timers.performance.now();
@@ -56,14 +57,16 @@ export class LiveDiagnosis {
     this.#itemAt = itemAt;
   }
 
-  /** Whether there are changes that `refresh()` has not processed yet. */
-  get isChanged(): boolean {
-    return this.#changed.size > 0;
+  /** Returns a function that tells whether `refresh()` has yet to process a change that is pending now. */
+  trackPending(): () => boolean {
+    // `refresh()` processes the changes in the order of their arrival.
+    const end = this.#processedCount + this.#changed.size;
+    return () => this.#processedCount < end;
   }
 
   /** When `refresh()` has work again. */
   get nextMs(): number {
-    if (this.isChanged) return 0;
+    if (this.#changed.size > 0) return 0;
     let earliestMs = Number.POSITIVE_INFINITY;
     for (const { nextMs } of this.#entries.values()) earliestMs = Math.min(earliestMs, nextMs);
     return earliestMs;
@@ -96,6 +99,7 @@ export class LiveDiagnosis {
     for (const [key, item] of this.#changed) {
       if (performance.now() - startedAt > maxStepMs) break;
       this.#changed.delete(key);
+      this.#processedCount++;
       const before = this.#entries.get(key);
       const entry = this.#diagnose(key, item, before, nowMs);
       if (entry.conditions.length === 0) this.#entries.delete(key);
