@@ -10,6 +10,7 @@ import {
 } from "@quorate/core";
 import {
   asNotApplied,
+  attemptWhenConnected,
   hasUnknownOutcome,
   inBackground,
   isClosed,
@@ -18,7 +19,6 @@ import {
   Notifier,
   onAbort,
   onBehalfOf,
-  onceAborted,
   recordCaller,
   unlessAbandoned,
 } from "@quorate/core/internal";
@@ -93,8 +93,10 @@ export class Producer {
   #isChecking = false;
   /** The session in which the producer is waiting for capacity, if it is. */
   #blockedIn: Session | undefined;
-  /** Aborts the current step's waits when the first request's caller gives up. Undefined while idle. */
-  #step: { readonly first: PutRequest; readonly controller: AbortController } | undefined;
+  /** The first request of the current step. Undefined while idle. */
+  #first: PutRequest | undefined;
+  /** Aborts the current step's waits when the first request's caller gives up. Replaced only after an abort. */
+  #controller = new AbortController();
 
   constructor(parts: ProducerParts) {
     this.#parts = parts;
@@ -134,37 +136,39 @@ export class Producer {
         if (request.key !== undefined) void this.#checkBlocked();
       };
       Promise.resolve(encoding).then(onEncoded, () => {});
-      if (this.#step === undefined) void this.#run();
+      if (this.#first === undefined) void this.#run();
     });
   }
 
   async #run(): Promise<void> {
     for (let [first] = this.#pending.keys(); first !== undefined; [first] = this.#pending.keys()) {
-      const step = { first, controller: new AbortController() };
-      this.#step = step;
+      this.#first = first;
+      if (this.#controller.signal.aborted) this.#controller = new AbortController();
+      const { signal } = this.#controller;
       // Items of the same tick share a transaction.
       await Promise.resolve();
-      await onBehalfOf(this.#pending.keys(), () => this.#putNext(step.first, step.controller.signal));
+      await onBehalfOf(this.#pending.keys(), this.#putNext.bind(this, first, signal));
       // The next request inherits the position of one that was withdrawn, unless it is not ready to use it.
       const [next] = this.#pending.values();
-      const isSettled = !this.#pending.has(first) && !step.controller.signal.aborted;
+      const isSettled = !this.#pending.has(first) && !signal.aborted;
       if (isSettled || next === undefined || next.state === "encoding")
         await inBackground(() => this.#parts.capacity.leave());
     }
-    this.#step = undefined;
+    this.#first = undefined;
   }
 
   /** Tries to put a batch that starts with `first`, in one session. */
   async #putNext(first: PutRequest, signal: AbortSignal): Promise<void> {
     try {
-      const session = await this.#parts.client.whenConnected({ signal });
-      while (this.#pending.get(first)?.state === "encoding") {
-        if (session.signal.aborted) return;
-        const unsubscribers = [signal, session.signal].map((end) => onceAborted(end, () => this.#encoded.notify()));
-        await this.#encoded.wait();
-        for (const unsubscribe of unsubscribers) unsubscribe();
-      }
-      if (!signal.aborted) await retryInSession(session, () => this.#attempt(session, first, signal), signal);
+      await attemptWhenConnected(this.#parts.client, signal, async (session) => {
+        while (this.#pending.get(first)?.state === "encoding") {
+          if (session.signal.aborted) return;
+          const unsubscribe = onAbort(session.signal, () => this.#encoded.notify());
+          await this.#encoded.wait();
+          unsubscribe();
+        }
+        if (!signal.aborted) await retryInSession(session, () => this.#attempt(session, first, signal), signal);
+      });
     } catch (error) {
       if (!signal.aborted) this.#settle([...this.#pending.keys()], asNotApplied(error) as Error);
     }
@@ -367,7 +371,9 @@ export class Producer {
   /** Settles requests outside the current step, which then stops waiting for them. */
   #withdraw(requests: readonly PutRequest[], result: false | Error): void {
     this.#settle(requests, result);
-    if (this.#step !== undefined && requests.includes(this.#step.first)) this.#step.controller.abort();
+    if (this.#first === undefined || !requests.includes(this.#first)) return;
+    this.#controller.abort();
+    this.#encoded.notify();
   }
 
   /** @param result whether the items were added, or the error */
