@@ -110,13 +110,27 @@ const unpaddedSuffix = /^(\d{1,9})$/;
 export function parseContender(name: string, markers: readonly string[]): ParsedContender | undefined {
   for (const marker of markers) {
     const at = name.lastIndexOf(marker);
-    if (at === -1) continue;
+    if (at === -1 || endsLongerWord(name, at, marker)) continue;
+    const sequence = tenDigitsFrom(name, at + marker.length);
+    if (sequence !== undefined) return { name, marker, sequence, rank: -1 };
     const suffix = name.slice(at + marker.length);
     const match = sequenceSuffix.exec(suffix) ?? (name.startsWith("_c_") ? unpaddedSuffix.exec(suffix) : null);
-    if (match === null || endsLongerWord(name, at, marker)) continue;
+    if (match === null) continue;
     return { name, marker, sequence: Number(match[1]), rank: match[2] === undefined ? -1 : Number(match[2]) >>> 0 };
   }
   return undefined;
+}
+
+/** Reads the suffix of nearly every name without allocating. Undefined unless exactly ten digits remain. */
+function tenDigitsFrom(name: string, start: number): number | undefined {
+  if (name.length - start !== 10) return undefined;
+  let value = 0;
+  for (let at = start; at < name.length; at++) {
+    const digit = name.charCodeAt(at) - 0x30;
+    if (digit < 0 || digit > 9) return undefined;
+    value = value * 10 + digit;
+  }
+  return value;
 }
 
 /** True for `lock-` in `block-`. A marker may directly follow a UUID, as kazoo's markers do. */

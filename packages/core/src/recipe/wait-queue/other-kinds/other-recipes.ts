@@ -89,6 +89,8 @@ export function checkBlockerKind(session: Session, queue: WaitQueue, position: P
 export function checkSubdirectories(session: Session, queue: WaitQueue, listing: Listing): Promise<void> | undefined {
   const own = kindsByMarker.get(queue.marker);
   if (own === undefined || listing.names.length === 1) return undefined;
+  // A subdirectory is not a contender.
+  if (listing.contendersOf(queue).length === listing.names.length) return undefined;
   if (!searches.has(listing)) searches.set(listing, searchSubdirectories(session, queue.directory, own, listing.names));
   return searches.get(listing)?.then((rival) => {
     if (rival !== undefined) throw new PathInUseError({ path: queue.directory, own, rival });
