@@ -1,3 +1,4 @@
+import { ConnectionLossError } from "@quorate/core";
 import { Mutex } from "@quorate/lock";
 import { zookeeperTest } from "@quorate/testing/vitest";
 import { expect } from "vitest";
@@ -26,7 +27,9 @@ test.for(["before", "after"] as const)(
     const ledger = new Ledger(client);
     const count = (await ledger.entries()).length;
     zookeeper.server?.failNext({ op: "multi", path: /^\/ledger\//, when });
-    await expect(ledger.book("perhaps")).rejects.toMatchObject({ code: "CONNECTION_LOSS", outcome: "unknown" });
+    const booking = ledger.book("perhaps");
+    await expect(booking).rejects.toBeInstanceOf(ConnectionLossError);
+    await expect(booking).rejects.toMatchObject({ outcome: "unknown" });
     expect(await ledger.entries()).toHaveLength(when === "after" ? count + 1 : count);
   },
 );

@@ -1,5 +1,5 @@
 import { setTimeout as pause } from "node:timers/promises";
-import { connect } from "@quorate/core";
+import { connect, LeaseLostError } from "@quorate/core";
 import { EmbeddedServer, FaultProxy } from "@quorate/testing";
 import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { startReplica } from "../src/replica.ts";
@@ -61,7 +61,7 @@ test("the lock passes on from a holder that stalls, and its late write is reject
     a.proxy.mode = "pass";
     return "late";
   });
-  await expect(late).rejects.toMatchObject({ code: "LEASE_LOST" });
+  await expect(late).rejects.toBeInstanceOf(LeaseLostError);
   // run() also rejects if the write was not fenced, so check what was stored.
   await using client = await connect(server.connectString);
   expect(await client.exists("/invoice-next")).toBeDefined();

@@ -207,7 +207,7 @@ const loadsConfig: Expiry = {
 
 /** By the block's name. */
 export const expiries: Readonly<Record<string, Expiry>> = {
-  "README.md#quorate": keeps("/groups/orders/", {
+  "README.md#five-recipes-in-one-service": keeps("/groups/orders/", {
     ready: (_, running) => running.waitForOutput("leading"),
     continues: (stage, running) =>
       Promise.all([serves("orders").continues(stage, running), running.waitForOutput("leading\nleading")]),

@@ -2,7 +2,7 @@
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { codeBlocks, docstringExamples, documents } from "../documents.ts";
+import { codeBlock, codeBlocks, docstringExamples, documents } from "../documents.ts";
 
 const examples = execFileSync("git", ["ls-files", "examples/*/src/*.ts"], { encoding: "utf8" }).trim().split("\n");
 const samples = [
@@ -46,7 +46,6 @@ test("the services of examples/compose have more than the 28 s of shutdown() to 
 });
 
 const skeletons = [
-  "README.md",
   ...["service", "metrics"].map((page) => `docs/operating/${page}.md`),
   ...["config", "config-rollout", "leader", "liveness", "queues", "registry", "schedule", "shards"].map(
     (page) => `docs/recipes/${page}.md`,
@@ -54,10 +53,11 @@ const skeletons = [
   "docs/reference/leader.md",
   ...["config", "leader", "liveness", "shards"].map((name) => `packages/${name}/README.md`),
 ].map((path) => ({ path, code: codeBlocks({ path, text: readFileSync(path, "utf8") })[0]?.code ?? "" }));
+const readme = codeBlock("README.md#five-recipes-in-one-service");
 const kubernetes = "examples/kubernetes/src/serve.ts";
 
-test.for([...skeletons, { path: kubernetes, code: readFileSync(kubernetes, "utf8") }])(
-  "the first sample of $path has the shape of a program that keeps running",
+test.for([readme, ...skeletons, { path: kubernetes, code: readFileSync(kubernetes, "utf8") }])(
+  "the main sample of $path has the shape of a program that keeps running",
   ({ code }) => {
     expect(code).toMatch(/^const client = /m);
     expect(code).not.toMatch(/^await using /m);

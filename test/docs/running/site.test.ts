@@ -107,14 +107,14 @@ test.runIf(hasChromium)(
   },
 );
 
-test.runIf(hasChromium)("the README's first sample fits a laptop's screen without wrapping", async () => {
+test.runIf(hasChromium)("the README's samples fit a laptop's screen without wrapping", async () => {
   await using browser = await launchChromium();
   const page = await browser.newPage({ offline: true, viewport: { width: 1280, height: 800 } });
   await page.goto(pathToFileURL(join(site, "index.html")).href);
   await page.addStyleTag({ content: ".tsd-typography pre { white-space: pre }" });
-  const sample = page.locator("pre:has(code.ts)").first();
-  await sample.waitFor();
-  expect(await sample.evaluate((pre) => pre.scrollWidth - pre.clientWidth)).toBe(0);
+  const samples = page.locator("pre:has(code.ts)");
+  await samples.first().waitFor();
+  expect(await samples.evaluateAll((all) => all.map((pre) => pre.scrollWidth - pre.clientWidth))).toEqual([0, 0]);
 });
 
 test.runIf(hasChromium)("without a network, a search finds Mutex and every diagram renders on a phone", async () => {
