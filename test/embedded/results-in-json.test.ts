@@ -216,3 +216,14 @@ test("JSON.stringify() writes only the id and the timeout of a session, also aft
   await client.close();
   expect(inJson(session)).toEqual(expected);
 });
+
+test("toJSON() of a claimed item leaves a circular value to the serializer, as a logger expects", async () => {
+  await using server = await EmbeddedServer.start();
+  await using client = await connect(server.connectString, { logger: false });
+  const queue = new Queue<{ parent?: object }>(client, "/queue");
+  await queue.put({});
+  await using item = await queue.take();
+  item.value.parent = item.value;
+  expect((item as unknown as { toJSON(): object }).toJSON()).toMatchObject({ jobId: item.jobId });
+  expect(() => JSON.stringify(item)).toThrow("circular");
+});

@@ -61,7 +61,7 @@ describe("a latch with a healthCheck", () => {
     expect(terms[0]?.signal.reason).toMatchObject({
       code: "LEASE_LOST",
       reason: "released",
-      message: expect.stringContaining("its health check failed"),
+      message: expect.stringContaining("is ending: its health check failed"),
     });
     expect([latch.isLeader, contenders().length]).toEqual([false, 1]);
     finish();

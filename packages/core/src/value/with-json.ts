@@ -50,17 +50,19 @@ export function hasToJson(value: unknown): value is { toJSON(key: string): unkno
 export function resultInJson(result: object): object {
   if (isEncoding) return result;
   const { data } = result as { readonly data?: unknown };
-  return fieldsInJson(types.isUint8Array(data) ? { ...result, ...jsonData(data) } : result);
+  return fieldsInJson(types.isUint8Array(data) ? { ...result, ...jsonData(data) } : result, []);
 }
 
-function fieldsInJson(object: object): object {
-  return Object.fromEntries(Object.entries(object).map(([key, field]) => [key, inJson(field)]));
+function fieldsInJson(object: object, ancestors: readonly object[]): object {
+  return Object.fromEntries(Object.entries(object).map(([key, field]) => [key, inJson(field, ancestors)]));
 }
 
-function inJson(value: unknown): unknown {
+/** A circular reference stays as it is, because a logger's serializer has its own way to show one. */
+function inJson(value: unknown, ancestors: readonly object[]): unknown {
   if (typeof value === "bigint") return String(value);
   if (types.isUint8Array(value)) return jsonData(value);
-  if (Array.isArray(value)) return value.map(inJson);
-  if (typeof value !== "object" || value === null) return value;
-  return isPlainObject(value) && !Object.hasOwn(value, "toJSON") ? fieldsInJson(value) : value;
+  if (typeof value !== "object" || value === null || ancestors.includes(value)) return value;
+  const path = [...ancestors, value];
+  if (Array.isArray(value)) return value.map((item) => inJson(item, path));
+  return isPlainObject(value) && !Object.hasOwn(value, "toJSON") ? fieldsInJson(value, path) : value;
 }
