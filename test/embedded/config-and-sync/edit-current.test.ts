@@ -30,6 +30,10 @@ const settings = z.object({
   password: z.string().default("from-the-environment"),
 });
 
+const placeholder = z.string().transform((text) => text.replace("$A", "from-the-environment"));
+const level = z.object({ a: z.enum(["info", "warn"]).catch("warn") });
+const nested = z.object({ retry: z.object({ max: z.int().default(3), delayMs: z.int().default(100) }).prefault({}) });
+
 describe.for(Object.entries(recipes))("edit() of a %s", ([, { code, open }]) => {
   async function setUp(client: Client, text: string, schema?: z.ZodType) {
     const { path } = await client.create("/value-", text, { mode: "persistent-sequential" });
@@ -37,6 +41,8 @@ describe.for(Object.entries(recipes))("edit() of a %s", ([, { code, open }]) => 
     return {
       path,
       edit: (change: Change): Promise<unknown> => recipe.edit(change),
+      // oxlint-disable-next-line typescript/no-explicit-any -- the tests read documents of any shape
+      read: async (): Promise<any> => ("get" in recipe ? await recipe.get() : recipe).value,
       stored: async () => Buffer.from((await client.get(path)).data ?? []).toString(),
     };
   }
@@ -48,13 +54,76 @@ describe.for(Object.entries(recipes))("edit() of a %s", ([, { code, open }]) => 
     ["an object for null", "null", settings.nullable().transform(() => ({ timeout: 1 })), (_, current) => current],
   ])("rejects %s from a callback that declares current", async ([, text, schema, change]) => {
     const { edit, stored } = await setUp(await zookeeper.open(), text, schema);
-    await expect(edit(change)).rejects.toMatchObject({ code, message: expect.stringContaining("assign to the draft") });
+    await expect(edit(change)).rejects.toMatchObject({
+      code,
+      message: expect.stringMatching(/assign to the draft.*}$/),
+    });
     expect(await stored()).toBe(text);
+  });
+
+  test.for<[string, string, z.ZodType, (value: never) => unknown]>([
+    ["an object", '{"timeout":5}', settings, (value: object) => ({ ...value, on: true })],
+    ["a list", '[{"timeout":5}]', z.array(settings), (value: object[]) => [...value, { timeout: 1 }]],
+    ["a primitive", "5", settings.shape.timeout, (value: number) => value],
+    ["a resolved placeholder", '{"a":"$A"}', z.object({ a: placeholder }), (value: object) => ({ ...value, b: 1 })],
+  ])("rejects a replacement with the schema's output, for %s", async ([, text, schema, replace]) => {
+    const { edit, read, stored } = await setUp(await zookeeper.open(), text, schema);
+    const value = (await read()) as never;
+    await expect(edit(() => replace(value))).rejects.toMatchObject({
+      code,
+      message: expect.stringMatching(/is the schema's output.*assign to the draft/),
+    });
+    expect(await stored()).toBe(text);
+  });
+
+  test("rejects each replacement with the last valid output while the stored value is invalid", async () => {
+    const client = await zookeeper.open();
+    const { path, edit, read, stored } = await setUp(client, '{"timeout":5}', settings);
+    const value = await read();
+    await client.set(path, '{"timeout":"5"}');
+    await expect(edit(() => ({ ...value }))).rejects.toThrow("would be converted again");
+    await expect(edit(() => ({ ...value }))).rejects.toThrow("would be converted again");
+    await expect(edit((_, current) => ({ ...current, timeout: 6 }))).rejects.toThrow('declares "current"');
+    expect(await stored()).toBe('{"timeout":"5"}');
+  });
+
+  test("does not change the schema's default if the callback mutates a part of current", async () => {
+    const schema = z.object({ access: z.object({ allow: z.array(z.string()) }).default({ allow: [] }) });
+    const { edit, stored } = await setUp(await zookeeper.open(), "{}", schema);
+    await edit((draft, current) => {
+      draft.access ??= current.access;
+      draft.access.allow.push("a");
+    });
+    expect(JSON.parse(await stored())).toEqual({ access: { allow: ["a"] } });
+    expect(schema.parse({})).toEqual({ access: { allow: [] } });
+  });
+
+  test("passes a current in which two references to one object stay identical", async () => {
+    const schema = z.object({ all: z.array(z.object({})) }).transform(({ all }) => ({ all, last: all.at(-1) }));
+    const { edit, stored } = await setUp(await zookeeper.open(), '{"all":[{},{}]}', schema);
+    await edit((draft, current) => void (draft.at = current.all.indexOf(current.last)));
+    expect(JSON.parse(await stored())).toMatchObject({ at: 1 });
   });
 
   test.for<[string, string, z.ZodType | undefined, Change, string]>([
     ["a spread of the draft", '{"timeout":5}', settings, (draft) => ({ ...draft, a: 1 }), '{"timeout":5,"a":1}'],
     ["the draft", '{"timeout":5}', settings, (d, c) => Object.assign(d, { a: c.timeout }), '{"timeout":5,"a":5000}'],
+    ["an object in place of null", "null", settings.nullable(), (_, c) => c ?? { timeout: 5 }, '{"timeout":5}'],
+    ["a fallback in place of an unknown text", '{"a":"inof"}', level, (d) => ({ ...d, a: "warn" }), '{"a":"warn"}'],
+    [
+      "an assigned value that equals the output",
+      '{"timeout":5}',
+      settings,
+      (d) => void (d.timeout = 5_000),
+      '{"timeout":5000}',
+    ],
+    [
+      "one key of a section with a default",
+      "{}",
+      nested,
+      (d) => void (d.retry = { ...d.retry, max: 5 }),
+      '{"retry":{"max":5}}',
+    ],
     ["a primitive", "1", z.number(), (_, current) => current + 1, "2"],
     ["a spread of current without a schema", '{"a":1}', undefined, (_, current) => ({ ...current, a: 2 }), '{"a":2}'],
   ])("stores %s", async ([, text, schema, change, expected]) => {
