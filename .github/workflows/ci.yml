@@ -16,7 +16,6 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        # The npm package `zookeeper` does not compile on Node.js 26, and the checks and the other tiers need it.
         node: ["20.19", "22", "24", "26"]
     steps:
       - uses: actions/checkout@v5

@@ -2,7 +2,6 @@ import { type Driver, wireDriver } from "@quorate/core";
 import { native } from "@quorate/native";
 import { EmbeddedServer } from "@quorate/testing";
 import { inject } from "vitest";
-import { isNativeExpected } from "../support/by-driver/expected.ts";
 import type { RealCluster } from "./support/real-cluster.ts";
 import { options, recordedVersion } from "./support/settings.ts";
 
@@ -96,4 +95,4 @@ const cluster = inject("conformance");
 const byWire: readonly Target[] = [...(cluster === null ? [] : [realCluster(cluster)]), embeddedServer];
 
 /** To test another driver, add it here. */
-export const targets: readonly Target[] = [...byWire, ...(isNativeExpected ? byWire.map(byNative) : [])];
+export const targets: readonly Target[] = [...byWire, ...byWire.map(byNative)];

@@ -5,7 +5,6 @@ import { Mutex } from "@quorate/lock";
 import { native } from "@quorate/native";
 import type { ZooKeeperEnsemble } from "@quorate/testing";
 import { afterAll, afterEach, beforeAll, expect, onTestFinished, test } from "vitest";
-import { isNativeExpected } from "../support/by-driver/expected.ts";
 import { eventually } from "../support/eventually.ts";
 import { queued } from "../support/recipes/lock-queue.ts";
 import { startEnsemble } from "../support/servers/ensembles.ts";
@@ -74,7 +73,7 @@ const lead: Acquire = (client, path) =>
 
 const drivers: Readonly<Record<string, ConnectOptions>> = {
   wire: {},
-  ...(isNativeExpected && { native: { driver: native() } }),
+  native: { driver: native() },
 };
 
 /** All holders share each fault, and each has its own session. */

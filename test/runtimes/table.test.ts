@@ -2,7 +2,6 @@ import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { EmbeddedServer } from "@quorate/testing";
 import { expect, test } from "vitest";
-import { isNativeExpected } from "../support/by-driver/expected.ts";
 import { RunningProcess } from "../support/process/running-process.ts";
 import { makeCertificates } from "../support/security/certificates.ts";
 import { NativeBinding } from "./support/binding.ts";
@@ -65,11 +64,8 @@ async function useCommand(runtime: Runtime): Promise<string> {
 }
 
 test.for(columns)("docs/reference/runtimes.md lists the packages that work on %s", async (runtime) => {
-  // If the binding is not installed, it cannot be compiled for another runtime.
-  const { "@quorate/native": native, ...others } = await found(runtime);
-  const { "@quorate/native": nativeDocumented, ...othersDocumented } = await documented(runtime);
-  expect(others).toEqual({ ...Object.fromEntries(portable.map((name) => [name, "yes"])), ...othersDocumented });
-  if (isNativeExpected) expect(native).toBe(nativeDocumented);
+  const expected = { ...Object.fromEntries(portable.map((name) => [name, "yes"])), ...(await documented(runtime)) };
+  expect(await found(runtime)).toEqual(expected);
 });
 
 test("a lock works on Deno with only --allow-net and --allow-sys", async () => {

@@ -3,7 +3,6 @@ import { readdirSync } from "node:fs";
 import { join, relative, resolve } from "node:path";
 import { promisify } from "node:util";
 import { beforeAll, expect, test } from "vitest";
-import { isNativeExpected } from "../support/by-driver/expected.ts";
 import { selectTiers, tiers } from "../support/runner/tiers.ts";
 
 interface Listed {
@@ -42,9 +41,7 @@ test("every test file of every project is in exactly one tier", async () => {
 
 test("every test file is in a project", () => {
   const included = new Set(all.map(({ file }) => resolve(file)));
-  const expected = ["examples", "packages", "test"]
-    .flatMap(testFilesIn)
-    .filter((path) => isNativeExpected || !path.startsWith(join("test", "native")));
+  const expected = ["examples", "packages", "test"].flatMap(testFilesIn);
   expect(expected.filter((path) => !included.has(resolve(path)))).toEqual([]);
 });
 

@@ -1,7 +1,6 @@
 import { writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { afterAll, describe, expect, test } from "vitest";
-import { isNativeExpected } from "../../support/by-driver/expected.ts";
 import { eventually } from "../../support/eventually.ts";
 import { RunningProcess } from "../../support/process/running-process.ts";
 import { CompiledBlocks } from "../compile.ts";
@@ -21,12 +20,11 @@ test("every entry of scenes.ts matches a code block", () => {
 });
 
 /**
- * Blocks that use the native driver are skipped where its binding cannot be compiled. Those that use Kerberos are only
- * compiled, because the embedded server has no GSSAPI: test/processes/kerberos.test.ts makes their calls.
+ * Blocks that use Kerberos are only compiled, because the embedded server has no GSSAPI:
+ * test/processes/kerberos.test.ts makes their calls.
  * postgresql.test.ts and test/packaging/typeorm.test.ts run the blocks that need a database.
  */
-const canRun = ({ code }: CodeBlock): boolean =>
-  !/"(@quorate\/kerberos|pg|typeorm)"/.test(code) && (isNativeExpected || !code.includes('"@quorate/native"'));
+const canRun = ({ code }: CodeBlock): boolean => !/"(@quorate\/kerberos|pg|typeorm)"/.test(code);
 
 async function run(block: CodeBlock, scene: Scene, expectHere: typeof expect): Promise<void> {
   await using stage = await Stage.open({ tls: scene.tls === true });

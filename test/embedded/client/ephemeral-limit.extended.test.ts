@@ -4,7 +4,6 @@ import { MultiLock, Mutex, ReadWriteLock, Semaphore } from "@quorate/lock";
 import { native } from "@quorate/native";
 import { EmbeddedServer } from "@quorate/testing";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { isNativeExpected } from "../../support/by-driver/expected.ts";
 import { eventually } from "../../support/eventually.ts";
 
 const maxRequestBytes = 8_192;
@@ -49,7 +48,7 @@ async function fill(client: Client): Promise<string[]> {
 const setups: Record<string, () => Parameters<typeof start>[0]> = {
   "the wire driver": () => ({}),
   "a server without getEphemerals": () => ({ version: "3.5.10" }),
-  ...(isNativeExpected && { "the native driver": () => ({ driver: native() }) }),
+  "the native driver": () => ({ driver: native() }),
 };
 
 describe.each(Object.entries(setups))("create() with %s", (_, setup) => {

@@ -3,11 +3,10 @@ import { Mutex } from "@quorate/lock";
 import { native } from "@quorate/native";
 import { EmbeddedServer } from "@quorate/testing";
 import { expect, test } from "vitest";
-import { isNativeExpected } from "../../support/by-driver/expected.ts";
 import { eventually } from "../../support/eventually.ts";
 import { NoResumption } from "../../support/servers/no-resumption.ts";
 
-test.each(isNativeExpected ? ["wire", "native"] : ["wire"])(
+test.each(["wire", "native"])(
   "the %s driver ends the session immediately if a server creates a new one instead of resuming it",
   async (name) => {
     await using server = await EmbeddedServer.start({ maxSessionTimeoutMs: 120_000 });

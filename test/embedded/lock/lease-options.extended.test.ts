@@ -4,7 +4,6 @@ import { NodeLease, type NodeLeaseOptions } from "@quorate/core/recipe";
 import { native } from "@quorate/native";
 import { EmbeddedServer } from "@quorate/testing";
 import { expect, test } from "vitest";
-import { isNativeExpected } from "../../support/by-driver/expected.ts";
 
 async function hold({ session, logger }: Client, options: Partial<NodeLeaseOptions>): Promise<NodeLease> {
   const { path, stat } = await session.create("/held", null, { mode: "ephemeral" });
@@ -36,7 +35,7 @@ test("the deadline option limits validUntil and assertHeld(), and expire() abort
   expect(lease.signal.reason).toMatchObject({ reason: "deadline-passed" });
 });
 
-test.each(isNativeExpected ? ["wire", "native"] : ["wire"])(
+test.each(["wire", "native"])(
   "close() sends the requests of beforeClose() before it ends the session: %s driver",
   async (name) => {
     await using server = await EmbeddedServer.start();

@@ -8,7 +8,6 @@ import { createDispatcher } from "@quorate/registry/undici";
 import { EmbeddedServer } from "@quorate/testing";
 import { request } from "undici";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { isNativeExpected } from "../../support/by-driver/expected.ts";
 
 /** A proxy that counts the bytes of watch events. Pings and polls depend on the time, and all other reads on an event. */
 async function startMeter({ connectString }: EmbeddedServer) {
@@ -46,7 +45,7 @@ const callers: Record<string, (registry: ServiceRegistry) => Promise<AsyncDispos
   "the dispatcher with names": (registry) => dispatch(registry, { orders: "orders" }),
 };
 
-describe.for(isNativeExpected ? ["wire", "native"] : ["wire"])("with the %s driver", (driver) => {
+describe.for(["wire", "native"])("with the %s driver", (driver) => {
   test.for(Object.entries(callers))(
     "%s receives nothing when an instance of another service changes",
     async ([, open]) => {

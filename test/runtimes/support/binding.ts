@@ -19,7 +19,6 @@ export class NativeBinding implements AsyncDisposable {
     this.folder = folder;
   }
 
-  /** If the binding does not compile, logs the reason and leaves the folder empty. */
   static async compile(runtime: Runtime): Promise<NativeBinding> {
     const folder = await mkdtemp(join(tmpdir(), "quorate-binding-"));
     await mkdir(join(folder, "build/Release"), { recursive: true });
@@ -37,10 +36,14 @@ export class NativeBinding implements AsyncDisposable {
       "-o",
       join(folder, "build/Release/zookeeper.node"),
     ];
-    await promisify(execFile)("g++", args).catch(({ message }: Error) => {
-      console.log(`zookeeper does not compile for ${runtime}: ${/error: .*/.exec(message)?.[0] ?? message}`);
-    });
-    return new NativeBinding(folder);
+    const binding = new NativeBinding(folder);
+    try {
+      await promisify(execFile)("g++", args);
+    } catch (error) {
+      await binding[Symbol.asyncDispose]();
+      throw error;
+    }
+    return binding;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
