@@ -6,7 +6,6 @@ const require = createRequire(import.meta.url);
 const { subset } = require("semver") as { subset(range: string, wider: string): boolean };
 
 interface Locked {
-  readonly optional?: boolean;
   readonly engines?: { readonly node?: string };
 }
 
@@ -20,11 +19,12 @@ function rangeIn(document: string): string {
     .join(" || ");
 }
 
-// With `engine-strict`, npm omits an optional package that does not match, and fails for any other.
+// With `engine-strict`, npm fails for a package that does not match. It always omits an optional one that does not
+// match, together with its dependents, such as the native binding. Only the WebAssembly fallbacks are not needed.
 test("a clone installs on every Node.js version that the README names", () => {
   const range = rangeIn("README.md");
   const stricter = Object.entries(packages)
-    .filter(([, { optional, engines }]) => !optional && !subset(range, engines?.node ?? "*"))
+    .filter(([path, { engines }]) => !path.includes("wasm") && !subset(range, engines?.node ?? "*"))
     .map(([path, { engines }]) => `${path}: ${engines?.node}`);
   expect(stricter).toEqual([]);
   expect(packages[""]?.engines?.node).toBe(range);
