@@ -109,6 +109,7 @@ describe("a schedule spec", () => {
     [{ cron: "0 15 10 ? * MON,6#3 2030" }, "write names such as MON-FRI"],
     [{ cron: "0 0 */2 * MON" }, 'write "0 0 */2 * +MON" to require both, or "0 0 1-31/2 * MON" for either'],
     [{ cron: "0 0 9 1-7 * */7" }, 'write "0 0 9 1-7 * +*/7" to require both, or "0 0 9 1-7 * 0-6/7" for either'],
+    [{ cron: "0 9 1/1 * 1-5" }, 'write "0 9 1/1 * +1-5" to require both, or "0 9 1-31/1 * 1-5" for either'],
     [{ cron: "0 9:00-17:00 * * *" }, 'cron must not contain ":"'],
     [{ cron: "0 0 * * 1/2" }, "1/2"],
     [{ cron: "0 0 0 ? * MON/2" }, "MON/2"],
@@ -119,6 +120,27 @@ describe("a schedule spec", () => {
     expect(() => normalizeSpec(spec, context)).toThrow(
       expect.objectContaining({ code: "INVALID_ARGUMENT", path: "/s", message: expect.stringContaining(message) }),
     );
+  });
+
+  it.each([
+    { cron: "0 0 9 1/1 * MON-FRI", both: [1, 4, 5, 6], either: [1, 2, 3, 4] },
+    { cron: "0 9 2/3 * MON", both: [11, 8, 8, 29], either: [2, 4, 5, 8] },
+    { cron: "0 9 2/3 * */7", both: [17, 14, 14, 11], either: [2, 3, 5, 8] },
+  ])("normalizeSpec() rejects $cron with two remedies that run on the days that they promise", ({ cron, ...days }) => {
+    let message = "";
+    try {
+      normalizeSpec({ cron }, context);
+    } catch (error) {
+      ({ message } = error as Error);
+    }
+    const [, both, either] = /write "(.+)" to require both, or "(.+)" for either/.exec(message) ?? [];
+    const daysOf = (remedy: string | undefined): number[] =>
+      after(normalizeSpec({ cron: remedy }, context), "2027-01-01T00:00Z", 4).map((at) => new Date(at).getUTCDate());
+    expect({ both: daysOf(both), either: daysOf(either) }).toEqual(days);
+  });
+
+  it.each(["0 0 9 1/1 * MON", "0 0 9 1-31/1 * MON"])("timesOf() still runs the stored spec %s every day", (cron) => {
+    expect(after({ cron }, "2027-01-01T00:00Z", 2)).toEqual(["2027-01-01T09:00Z", "2027-01-02T09:00Z"]);
   });
 
   it("normalizeSpec() accepts a cron expression whose year has passed, which has no next run", () => {
