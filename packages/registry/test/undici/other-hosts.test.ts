@@ -133,3 +133,24 @@ test("other hosts stay reachable after a former dispatcher of Quorate inside a R
   await former.close();
   expect(await get(otherHost, dispatcher)).toBe("proxy");
 });
+
+test.for(["webSocketOptions", "eventSourceOptions"])(
+  "the dispatcher has the %s of the dispatcher for other hosts",
+  async (name) => {
+    const limits = { maxPayloadSize: 1 };
+    const limited = Object.defineProperty(new undici.Dispatcher(), name, { value: limits });
+    await using given = createDispatcher(registry, { dispatcher: limited });
+    setGlobalDispatcher(limited);
+    await using first = createDispatcher(registry);
+    setGlobalDispatcher(first);
+    await using second = createDispatcher(registry);
+    for (const dispatcher of [given, first, second]) expect(Reflect.get(dispatcher, name)).toBe(limits);
+  },
+);
+
+test("the dispatcher has undici's default limits for WebSockets if the global Agent has no settings", async () => {
+  const agent = new Agent();
+  setGlobalDispatcher(agent);
+  await using dispatcher = createDispatcher(registry);
+  expect(Reflect.get(dispatcher, "webSocketOptions")).toEqual(Reflect.get(agent, "webSocketOptions"));
+});
