@@ -52,7 +52,7 @@ export function resolveOptions(options: QuorateModuleOptions): ResolvedOptions {
   if (typeof options !== "object" || options === null) {
     throw new InvalidArgumentError(`options must be an object, got ${typeof options}`, context);
   }
-  // A simulation learns of failed assertions through the client's own default logger.
+  // Nest's logger would print each of a simulation's deliberate faults.
   const { servers, shutdownTimeoutMs, logger = isSimulated() ? undefined : defaultLogger(), ...others } = options;
   if (typeof servers !== "string" && !Array.isArray(servers))
     throw invalidArgument("servers", "a connect string or an array of servers", servers, context);

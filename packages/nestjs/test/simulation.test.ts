@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { Module } from "@nestjs/common";
+import { Logger, Module } from "@nestjs/common";
 import { NestFactory } from "@nestjs/core";
 import { Client, connect } from "@quorate/core";
 import { LeaderLatch } from "@quorate/leader";
@@ -8,11 +8,14 @@ import { simulate } from "@quorate/testing/simulation";
 import { expect, test } from "vitest";
 import { QuorateModule, RunAsLeader } from "../src/index.ts";
 
-test("simulate() rejects if an assertion fails in a callback of the module's client", async () => {
+test.for([
+  { name: "no logger", logger: undefined },
+  { name: "Nest's logger", logger: new Logger("Jobs") },
+])("simulate() rejects if an assertion fails in a callback of the module's client with $name", async ({ logger }) => {
   const simulation = simulate({ seed: 1 }, async (world) => {
     const { connectString } = world.ensemble();
     world.process("service", async () => {
-      @Module({ imports: [QuorateModule.forRoot({ servers: connectString })] })
+      @Module({ imports: [QuorateModule.forRoot({ servers: connectString, logger })] })
       class AppModule {}
       const app = await NestFactory.createApplicationContext(AppModule, { logger: false });
       const queue = new Queue(app.get(Client), "/jobs");

@@ -11,6 +11,8 @@ export interface SimulatedHost {
 export interface SimulationScope {
   /** The logger of the current run's clients without the `logger` option. */
   readonly logger?: Logger | undefined;
+  /** Wraps the `logger` option of the current run's clients, so that the run sees their failed assertions. */
+  readonly observeLogger?: ((logger: Logger) => Logger) | undefined;
   /** Whether the calling code belongs to the simulation. */
   isInside(): boolean;
   /** Runs a callback, and everything that it starts, outside the simulation. */
@@ -39,6 +41,11 @@ export function isSimulated(): boolean {
 /** The logger that the running simulation has for its clients. */
 export function simulationLogger(): Logger | undefined {
   return state.scope?.logger;
+}
+
+/** Lets the simulation that the calling code belongs to, if any, observe a logger. */
+export function observedBySimulation(logger: Logger): Logger {
+  return (isSimulated() ? state.scope?.observeLogger?.(logger) : undefined) ?? logger;
 }
 
 /** The host that the calling code belongs to. Undefined outside a simulation. */

@@ -1,7 +1,8 @@
 import { inspect } from "node:util";
-import type { Logger } from "@quorate/core";
+import type { ConnectOptions, Logger } from "@quorate/core";
+import { resolveLogger } from "@quorate/core/internal";
 import { type ArmedFault, armedFaultListeners } from "../../proxy/armed-faults.ts";
-import { callbackLogger, printCallbackError } from "./callback-logger.ts";
+import { assertionObserver, callbackLogger, printCallbackError } from "./callback-logger.ts";
 
 /** Where the tests of one TestZooKeeper run. */
 export interface TestScope {
@@ -17,12 +18,18 @@ export class TestRecord {
   readonly #faults = new Set<ArmedFault>();
   readonly #onFault = (fault: ArmedFault): void => void this.#faults.add(fault);
   #failedAssertion: Error | undefined;
-  readonly logger: Logger = callbackLogger((error) => {
+  readonly #defaultLogger = callbackLogger(printCallbackError);
+  readonly #observe = assertionObserver((error) => {
     this.#failedAssertion ??= error;
-  }, printCallbackError);
+  });
 
   constructor(scope: TestScope) {
     this.#scope = scope;
+  }
+
+  /** The logger for a client with this `logger` option. It records the client's failed assertions. */
+  loggerFor(option: ConnectOptions["logger"] = this.#defaultLogger): Logger {
+    return this.#observe(resolveLogger(option));
   }
 
   /** Starts recording faults, unless it has started already. */
@@ -49,7 +56,7 @@ export class TestRecord {
 }
 
 const explanation =
-  'TestZooKeeper raises this assertion error, which Quorate has caught in a callback. If the callback throws it on purpose, pass a "logger" option, such as false, to connect().';
+  "TestZooKeeper raises this assertion error, which Quorate has caught in a callback. To fail a callback on purpose, throw an ordinary Error.";
 
 /** Changes the error itself, because test runners need its class and its fields to print a diff. */
 function withExplanation(error: Error): Error {

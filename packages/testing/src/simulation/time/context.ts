@@ -14,6 +14,9 @@ export class SimulationContext implements SimulationScope {
   testHost: Host | undefined;
   /** The default logger of the current world's clients. */
   logger: Logger | undefined;
+  observeLogger: ((logger: Logger) => Logger) | undefined;
+  /** Whether a world has printed the error of a callback. The other worlds would repeat it. */
+  hasPrintedError = false;
 
   /**
    * @param owner the owner of code without a context. Pass `"simulation"` for a suite that runs entirely inside a
