@@ -85,7 +85,7 @@ export async function installImageParts() {
 
 export async function installJavaAndMaven() {
   await install([["java", "default-jre-headless"]], "Java is missing, and ZooKeeper servers need it");
-  await install([["mvn", "maven"]], "Maven is missing, and the download of ZooKeeper 3.4 needs it");
+  await install([["mvn", "maven"]], "Maven is missing, and the download of ZooKeeper 3.4 and 3.10 needs it");
 }
 
 export async function installTestTools() {

@@ -11,7 +11,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { homedir } from "node:os";
-import { join } from "node:path";
+import { basename, delimiter, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { mavenClassPath } from "./maven.mjs";
 import { allowsSkipping, unpackPackages } from "./other-suites.mjs";
@@ -20,7 +20,7 @@ import { EnvironmentError, log, requiresAll } from "./shell.mjs";
 
 /**
  * The ZooKeeper releases that tests run as local processes, each with the Debian suite that has it, or else the
- * `pom.xml` whose only dependency is its jar.
+ * `pom.xml` whose only dependencies are its jars.
  *
  * @type {Record<string, { suite: string } | { pom: string }>}
  */
@@ -28,6 +28,7 @@ const releases = {
   3.4: { pom: fileURLToPath(new URL("zookeeper-3.4/pom.xml", import.meta.url)) },
   3.8: { suite: "bookworm" },
   3.9: { suite: "sid" },
+  "3.10": { pom: fileURLToPath(new URL("zookeeper-3.10/pom.xml", import.meta.url)) },
 };
 const suites = Object.values(releases).flatMap((source) => ("suite" in source ? source.suite : []));
 const poms = Object.values(releases).flatMap((source) => ("pom" in source ? source.pom : []));
@@ -108,8 +109,12 @@ async function unpackReleases() {
     for (const [release, source] of Object.entries(releases)) {
       const lib = join(work, "homes", release, "lib");
       mkdirSync(lib, { recursive: true });
-      if ("pom" in source) copyFileSync(await mavenClassPath(source.pom), join(lib, `zookeeper-${release}.jar`));
-      else for (const jar of serverJars) copyJar(join(work, source.suite), jar, lib, `${jar}-${release}`);
+      if ("pom" in source) {
+        const jars = (await mavenClassPath(source.pom)).split(delimiter);
+        for (const jar of jars) copyFileSync(jar, join(lib, basename(jar)));
+      } else {
+        for (const jar of serverJars) copyJar(join(work, source.suite), jar, lib, `${jar}-${release}`);
+      }
       for (const jar of Object.values(libraries).flat()) copyJar(join(work, librarySuite), jar, lib, jar);
     }
     // Another run may have done the same meanwhile.

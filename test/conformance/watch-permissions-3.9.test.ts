@@ -10,10 +10,12 @@ import { superUser, tickTimeMs } from "./support/settings.ts";
 import { transcribe } from "./support/transcript.ts";
 import { TranscriptFile } from "./support/transcript-file.ts";
 
-/** The transcripts of 3.9.6, which also checks ACLs for `exists` and after a reconnect. Recorded like the others. */
+/**
+ * The transcripts of 3.9.6, which also checks ACLs for `exists` and after a reconnect. Recorded like the others. 3.10
+ * responds in the same way.
+ */
 const expected = new TranscriptFile("watch-permissions-3.9");
 const isRecording = Boolean(process.env["QUORATE_RECORD"]);
-const home = process.env["QUORATE_CONFORMANCE"] === "embedded" ? undefined : homeOfRelease("3.9");
 
 async function show(connectString: string): Promise<void> {
   const server = addressOf(connectString);
@@ -24,21 +26,31 @@ async function show(connectString: string): Promise<void> {
   }
 }
 
-describe("a session without read permission gets no information about a znode", () => {
-  test.skipIf(home === undefined)("on a real 3.9 server", async () => {
-    await using ensemble = await startEnsemble({
-      nodes: 1,
-      tickTimeMs,
-      provider: "process",
-      ...(home !== undefined && { zookeeperHome: home }),
-      systemProperties: { "zookeeper.DigestAuthenticationProvider.superDigest": superUser.digest },
-    });
-    await show(ensemble.connectString);
-    if (isRecording) expected.save(watchPermissions.map(({ name }) => name));
-  });
+const releases = [
+  { release: "3.9", version: "3.9.6" },
+  { release: "3.10", version: "3.10.0" },
+] as const;
 
-  test.skipIf(isRecording)("on the embedded server", async () => {
-    await using server = await EmbeddedServer.start({ tickTimeMs, superDigest: superUser.digest });
-    await show(server.connectString);
-  });
-});
+describe.each(isRecording ? releases.slice(0, 1) : releases)(
+  "on $version, a session without read permission gets no information about a znode",
+  ({ release, version }) => {
+    const home = process.env["QUORATE_CONFORMANCE"] === "embedded" ? undefined : homeOfRelease(release);
+
+    test.skipIf(home === undefined)("on a real server", async () => {
+      await using ensemble = await startEnsemble({
+        nodes: 1,
+        tickTimeMs,
+        provider: "process",
+        ...(home !== undefined && { zookeeperHome: home }),
+        systemProperties: { "zookeeper.DigestAuthenticationProvider.superDigest": superUser.digest },
+      });
+      await show(ensemble.connectString);
+      if (isRecording) expected.save(watchPermissions.map(({ name }) => name));
+    });
+
+    test.skipIf(isRecording)("on the embedded server", async () => {
+      await using server = await EmbeddedServer.start({ version, tickTimeMs, superDigest: superUser.digest });
+      await show(server.connectString);
+    });
+  },
+);

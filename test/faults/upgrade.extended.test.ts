@@ -12,6 +12,7 @@ import { startEnsemble } from "../support/servers/ensembles.ts";
 import { homeOfRelease, type Release, releasesOf } from "../support/servers/releases.ts";
 
 const upgrades: readonly { from: Release; to: Release; systemProperties?: Record<string, boolean> }[] = [
+  { from: "3.9", to: "3.10" },
   { from: "3.8", to: "3.9" },
   // Since 3.5, a server rejects the data of an older one that never wrote a snapshot, unless this property is set.
   { from: "3.4", to: "3.8", systemProperties: { "zookeeper.snapshot.trust.empty": true } },

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import type { ZooKeeperEnsemble } from "@quorate/testing";
 
 /** The ZooKeeper releases whose real servers the tests run on. */
-export type Release = "3.4" | "3.8" | "3.9";
+export type Release = "3.4" | "3.8" | "3.9" | "3.10";
 
 /** The directory of this unpacked release, if `scripts/test-environment.mjs up` could prepare it. */
 export function homeOfRelease(release: Release): string | undefined {

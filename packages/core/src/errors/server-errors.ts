@@ -103,7 +103,7 @@ interface ServerErrorInfo {
   readonly Class?: typeof ServerError;
 }
 
-/** The errors of ZooKeeper 3.4 to 3.9. Codes that its own servers never send are included for other implementations. */
+/** The errors of ZooKeeper 3.4 to 3.10. Codes that its servers never send are included for other implementations. */
 const serverErrors: Readonly<Record<ServerErrorName, ServerErrorInfo>> = {
   SYSTEM_ERROR: { description: "internal server error", kind: "transient" },
   RUNTIME_INCONSISTENCY: { description: "internal server error: runtime inconsistency", kind: "transient" },

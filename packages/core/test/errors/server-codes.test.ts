@@ -9,7 +9,7 @@ import * as core from "../../src/index.ts";
 type Reaction = "report" | "retry";
 
 /**
- * Every code of ZooKeeper 3.4 to 3.9 and two of its C client, with its class, `retryable`, and how recipes treat it.
+ * Every code of ZooKeeper 3.4 to 3.10 and two of its C client, with its class, `retryable`, and how recipes treat it.
  */
 const table: Record<keyof typeof ErrorCode, [Class: unknown, retryable: boolean, reaction: Reaction]> = {
   SYSTEM_ERROR: [core.ServerError, true, "retry"],

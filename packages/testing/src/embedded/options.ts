@@ -23,10 +23,11 @@ export interface EmbeddedServerOptions {
   /** Default plain TCP. */
   readonly tls?: EmbeddedServerTls | undefined;
   /**
-   * The ZooKeeper release to emulate, from 3.4 to 3.9, such as `"3.4.13"` or `"3.9.6"`. It determines which requests
+   * The ZooKeeper release to emulate, from 3.4 to 3.10, such as `"3.4.13"` or `"3.9.6"`. It determines which requests
    * are supported (an unsupported one closes the connection), and what a session without read permission can observe:
-   * from 3.8.4 and 3.9.2 on, `exists` fails with NO_AUTH and the session gets no watch events for the znode. Append
-   * backported fixes to the number, as in `"3.8.0+CVE-2024-23944"`, which is Debian 12's server. Default `"3.9.6"`.
+   * from 3.8.4 and 3.9.2 on, `exists` fails with NO_AUTH and the session gets no watch events for the znode. From 3.10
+   * on, a container that has had no child is deleted five minutes after its last write. Append backported fixes to the
+   * number, as in `"3.8.0+CVE-2024-23944"`, which is Debian 12's server. Default `"3.9.6"`.
    */
   readonly version?: string | undefined;
   /**

@@ -101,7 +101,9 @@ export class ServerState {
 
   /** Deletes empty containers and expired TTL nodes, each in its own transaction. */
   reap(): void {
-    for (const path of findReapable(this.tree)) this.write((transaction) => this.tree.delete(path, transaction));
+    for (const path of findReapable(this.tree, this.rules)) {
+      this.write((transaction) => this.tree.delete(path, transaction));
+    }
     this.#watchForReaping();
   }
 

@@ -24,6 +24,8 @@ export interface VersionTraits {
    * and 3.9.6 does not; the boundary at 3.7 was not measured.
    */
   readonly readOnlyResumes: boolean;
+  /** A container that has had no child is deleted five minutes after its last write (from 3.10 on, ZOOKEEPER-4915). */
+  readonly reapsUnusedContainers: boolean;
   /** Requests that the release does not support. It responds with UNIMPLEMENTED and closes the connection. */
   readonly unknown: ReadonlySet<WireOp>;
   /**
@@ -57,7 +59,7 @@ const knownSince: Readonly<Partial<Record<WireOp, number>>> = {
 };
 
 interface Change {
-  /** The patch release of each line that brought the change: `8: 4` is 3.8.4. */
+  /** The patch release of each line that brought the change: `8: 4` is 3.8.4. Later lines have it from the start. */
   readonly since: { readonly 8: number; readonly 9: number };
   /** The name under which distributions backport the fix. */
   readonly fix?: string;
@@ -73,7 +75,7 @@ const changes: Readonly<Record<Extract<keyof VersionTraits, `${string}Read`>, Ch
 const defaultVersion = "3.9.6";
 
 /** `3.8.0`, or `3.8.0+CVE-2024-23944` with a backported fix. */
-const pattern = /^3\.([4-9])\.(\d{1,3})((?:\+CVE-\d{4}-\d{4,7})*)$/;
+const pattern = /^3\.([4-9]|10)\.(\d{1,3})((?:\+CVE-\d{4}-\d{4,7})*)$/;
 
 export interface ServerVersion {
   /** Such as `3.9.6`. */
@@ -88,12 +90,13 @@ export function resolveVersion(version: string = defaultVersion): ServerVersion 
   const known = Object.values(changes).map(({ fix }) => fix);
   if (line === undefined || !fixes.every((fix) => known.includes(fix))) {
     throw new EmbeddedServerError(
-      `option version must be a release from 3.4 to 3.9, such as 3.4.13, 3.9.6 or 3.8.0+CVE-2024-23944, got ${version}`,
+      `option version must be a release from 3.4 to 3.10, such as 3.4.13, 3.9.6 or 3.8.0+CVE-2024-23944, got ${version}`,
     );
   }
   const has = ({ since, fix }: Change): boolean =>
     (line === "8" && Number(patch) >= since[8]) ||
     (line === "9" && Number(patch) >= since[9]) ||
+    Number(line) > 9 ||
     (fix !== undefined && fixes.includes(fix));
   const unknown = Object.entries(knownSince).filter(([, since]) => Number(line) < since);
   const { eventsNeedRead, existsNeedsRead, missedEventsNeedRead } = changes;
@@ -105,10 +108,11 @@ export function resolveVersion(version: string = defaultVersion): ServerVersion 
       missedEventsNeedRead: has(missedEventsNeedRead),
       sequenceSticks: Number(line) >= 6,
       closeListsEphemerals: Number(line) >= 6,
-      multiHasCreate2: line === "9" || (Number(line) >= 7 && Number(patch) >= 2),
+      multiHasCreate2: Number(line) >= 9 || (Number(line) >= 7 && Number(patch) >= 2),
       hasHardQuotas: Number(line) >= 7,
       canThrottle: Number(line) >= 7,
       readOnlyResumes: Number(line) < 7,
+      reapsUnusedContainers: Number(line) >= 10,
       unknown: new Set(unknown.map(([name]) => name as WireOp)),
     },
   };

@@ -29,6 +29,25 @@ it("throttle() rejects the requests at one member, also after its restart, and t
   }));
 
 it.for([
+  ["3.10.0", true],
+  ["3.9.6", false],
+] as const)("%s deletes a container without any child five minutes after its last write (%s)", ([version, deletes]) =>
+  once(async (world) => {
+    const ensemble = world.ensemble({ version });
+    const client = await connect(ensemble.connectString);
+    await client.create("/unused", "", { mode: "container" });
+    await client.create("/written", "", { mode: "container" });
+    await world.run("290s");
+    await client.set("/written", "data");
+    ensemble.reapContainers();
+    await world.run("1s");
+    expect(has(ensemble, "/unused")).toBe(true);
+    await world.run("80s");
+    expect([has(ensemble, "/unused"), has(ensemble, "/written")]).toEqual([!deletes, true]);
+  }),
+);
+
+it.for([
   ["3.9.6", true],
   ["3.6.4", false],
 ] as const)("faults() with throttling on %s rejects requests (%s), until `until`", ([version, throttles]) =>

@@ -70,7 +70,7 @@ export async function assertPathKeepsValue(client: Client, path: string, options
   await assertKeepsValue(client, path, stat, options);
 }
 
-/** The servers never delete a znode that is not ephemeral and has never had children, so its ancestors stay too. */
+/** A znode that is not ephemeral and has never had children is taken to be persistent, so its ancestors stay too. */
 async function hasLastingDescendant(client: Client, path: string, options: CallOptions): Promise<boolean> {
   const children = (await ifReadable(client.children(path, options))) ?? [];
   const names = children.filter((name) => !isQueuePath(joinPath(path, name)));

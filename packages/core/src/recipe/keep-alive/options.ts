@@ -12,7 +12,8 @@ import type { HealthCheck } from "./health-check.ts";
  * - `ephemeral-sequential`: the same, with a protected sequential name: `_c_<uuid>-<name><ten digits>`.
  * - `ttl`: removed after `ttlMs` without a write. The client rewrites it three times per `ttlMs`. The servers need
  *   `extendedTypesEnabled`.
- * - `container`: removed some time after its last child.
+ * - `container`: removed some time after its last child. Since ZooKeeper 3.10, a container that has had no child is
+ *   also removed, about five minutes after its last write.
  * - `persistent`: stays until it is deleted.
  *
  * The last three are not bound to a session. If a znode of one of these kinds exists at the path, it is taken over and

@@ -73,6 +73,7 @@ export function resolveKeeper(options: EmbeddedKeeperOptions): ServerVersion {
       hasHardQuotas: false,
       canThrottle: false,
       readOnlyResumes: false,
+      reapsUnusedContainers: false,
       unknown: new Set([...neverSupported, ...disabled]),
       keeper: { systemZnodes: systemZnodesOf(featureFlags, converted) },
     },

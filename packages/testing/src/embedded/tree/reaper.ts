@@ -1,21 +1,26 @@
 import { timers } from "@quorate/core/internal";
 import { serverTimeMs } from "../clock.ts";
+import type { VersionTraits } from "../version.ts";
 import type { DataTree } from "./data-tree.ts";
 import type { Znode } from "./znode.ts";
 
-/** Finds containers that have lost their last child, and expired TTL nodes (ZooKeeper's ContainerManager). */
-export function findReapable(tree: DataTree): readonly string[] {
+/** The default of `znode.container.maxNeverUsedIntervalMs` since ZooKeeper 3.10. */
+const maxNeverUsedIntervalMs = 300_000;
+
+/** Finds empty containers and expired TTL nodes (ZooKeeper's ContainerManager). */
+export function findReapable(tree: DataTree, rules: VersionTraits): readonly string[] {
   const now = serverTimeMs();
   return [...tree.lifetimes.reapable].filter((path) => {
     const node = tree.get(path);
-    return node !== undefined && node.children.size === 0 && isReapable(node, now);
+    return node !== undefined && node.children.size === 0 && isReapable(node, now, rules);
   });
 }
 
-function isReapable({ lifetime, creations, mtime }: Znode, now: number): boolean {
-  // A container that never had a child is kept, because a client may be about to create one.
-  if (lifetime.kind === "container") return creations !== 0;
-  return lifetime.kind === "ttl" && now - Number(mtime) > lifetime.ttlMs;
+function isReapable({ lifetime, creations, mtime }: Znode, now: number, rules: VersionTraits): boolean {
+  const unchangedMs = now - Number(mtime);
+  if (lifetime.kind !== "container") return lifetime.kind === "ttl" && unchangedMs > lifetime.ttlMs;
+  // A new container is kept, because a client may be about to create its first child.
+  return creations !== 0 || (rules.reapsUnusedContainers && unchangedMs > maxNeverUsedIntervalMs);
 }
 
 /** Schedules the periodic check for empty containers and expired TTL nodes. */

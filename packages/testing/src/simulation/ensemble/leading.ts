@@ -54,7 +54,9 @@ export class Leading implements Leader {
   }
 
   reap(): void {
-    if (this.#isActive) for (const path of findReapable(this.#self.state.tree)) this.propose({ kind: "reap", path });
+    if (!this.#isActive) return;
+    const { tree, rules } = this.#self.state;
+    for (const path of findReapable(tree, rules)) this.propose({ kind: "reap", path });
   }
 
   admit(peer: Peer): void {
