@@ -148,3 +148,31 @@ describe.for([
     return expectStops(2, 3, { providers: [Flushing], start, afterMs: 60_000 });
   });
 });
+
+test.for([
+  { readsSignal: true, expected: { isComplete: false, status: "rejected" } },
+  { readsSignal: false, expected: { isComplete: true, status: "fulfilled" } },
+])(
+  "a locked method is $expected.status in a shutdown if its reentrant helper reads its signal: $readsSignal",
+  async ({ readsSignal, expected }) => {
+    let rows = 0;
+    class Billing {
+      @WithLock("/lock")
+      async billAll(): Promise<void> {
+        for (let batch = 0; batch < 25; batch++) await this.billBatch();
+      }
+
+      @WithLock("/lock", { reentrant: true })
+      async billBatch(): Promise<void> {
+        const isStopped = (): boolean => readsSignal && currentLease().signal.aborted;
+        for (let row = 0; row < 10 && !isStopped(); row++, rows++) await pause(200);
+      }
+    }
+    let status: string | undefined;
+    const start = async (app: NestApplicationContext): Promise<void> => {
+      [{ status }] = await Promise.allSettled([app.get(Billing).billAll()]);
+    };
+    await secondsToClose("SIGTERM", { providers: [Billing], start, afterMs: 40_500 });
+    expect({ isComplete: rows === 250, status }).toEqual(expected);
+  },
+);

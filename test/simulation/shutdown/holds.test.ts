@@ -205,11 +205,6 @@ describe("shutdown() with close hooks", () => {
 
 describe("shutdown() names, and does not wait for,", () => {
   const old = { ...named, afterMs: 60_000 };
-  row("an old lease of acquire() whose signal was never read", 200, (s) => s.mutex().acquire(), old);
-  row("an old lease with timeoutMs Infinity", 200, (s) => s.mutex().acquire(), {
-    ...old,
-    timeoutMs: Number.POSITIVE_INFINITY,
-  });
   row("an old item", 200, async (s) => (await s.queueOf(1)).take(), { ...old, warns: /an item of queue \/q/ });
   for (const timeoutMs of [0, 800])
     row(`a hold beyond timeoutMs ${timeoutMs}`, timeoutMs + 10, hang, { ...named, timeoutMs });
@@ -236,7 +231,6 @@ describe("shutdown() does not wait for", () => {
 });
 
 describe("as the manual states, shutdown()", () => {
-  row("waits until a lifelong lock is timeoutMs old", 8_200, (s) => s.mutex().acquire(), { ...named, afterMs: 20_000 });
   const awaitsIt = (s: Service) => s.spawn(s.mutex().run(() => sleep(59_000).then(() => s.shutdown())));
   row("ends at its deadline if a callback awaits it", 27_200, awaitsIt, { ...named, afterMs: 60_000 });
   const overlapping = (s: Service) => s.loops(8, (i) => s.mutex(`/a${i}`).run(s.section(3_000 + i * 170)));

@@ -1,12 +1,14 @@
 import { createServer } from "node:http";
 import { type Client, connect, type HttpApp, type Lease, LeaseLostError } from "@quorate/core";
 import { untilAborted } from "@quorate/core/internal";
-import { Mutex, ReadWriteLock, Semaphore } from "@quorate/lock";
+import { MultiLock, Mutex, ReadWriteLock, Semaphore } from "@quorate/lock";
 import { readSchedule, Schedule } from "@quorate/schedule";
 import { Queue } from "@quorate/sync";
 import { simulate } from "@quorate/testing/simulation";
 import { describe, expect, test } from "vitest";
+import { type AnyLease } from "../../support/any-lease.ts";
 import { sleep } from "../../support/sleep.ts";
+import { type AnyLock } from "../support/lock-kinds.ts";
 
 /** Runs `body` with two clients, in virtual time. */
 async function withClients(body: (one: Client, two: Client) => Promise<void>): Promise<void> {
@@ -99,6 +101,58 @@ test.for<[string, (client: Client, index: number) => WorkerLock, boolean]>([
     expect(await Promise.all(workers)).toMatchObject([{ code: "CLOSED" }, { code: "CLOSED" }]);
   }),
 );
+
+type Run = AnyLock["run"];
+
+function reenter(lock: AnyLock, options: object = {}): [Run, Run] {
+  return [(callback) => lock.run(callback, options), (callback) => lock.run(callback)];
+}
+
+function reentrantMutex(client: Client, handOffs?: number): Mutex {
+  return new Mutex(client, "/a", { reentrant: true, handOffs });
+}
+
+describe.for<[string, (client: Client) => [job: Run, helper: Run]]>([
+  ["a reentrant mutex", (client) => reenter(reentrantMutex(client))],
+  ["a reentrant mutex with handOffs", (client) => reenter(reentrantMutex(client, 10))],
+  ["a reentrant mutex with runTimeoutMs", (client) => reenter(reentrantMutex(client), { runTimeoutMs: 600_000 })],
+  ["a reentrant mutex with onRevoke", (client) => reenter(reentrantMutex(client), { onRevoke: () => {} })],
+  ["a write lock", (client) => reenter(new ReadWriteLock(client, "/a", { reentrant: true }).write)],
+  ["a read lock", (client) => reenter(new ReadWriteLock(client, "/a").read)],
+  [
+    "a reentrant mutex inside a multi-lock",
+    (client) => {
+      const [job, helper] = reenter(reentrantMutex(client));
+      return [(callback) => new MultiLock(client, ["/b", "/c"]).run(() => job(callback)), helper];
+    },
+  ],
+])("in a shutdown, a job whose helper takes %s again", ([, create]) => {
+  /** Runs 25 batches of 2 s, and begins a shutdown meanwhile. */
+  async function runJob(client: Client, afterMs: number, isStopped: (lease: AnyLease) => boolean) {
+    const [job, helper] = create(client);
+    let rows = 0;
+    const batch = async (lease: AnyLease): Promise<void> => {
+      for (let row = 0; row < 10 && !isStopped(lease); row++, rows++) await sleep(200);
+    };
+    const running = job(async () => {
+      for (let count = 0; count < 25; count++) await helper(batch);
+    });
+    const [{ status }] = await Promise.allSettled([running, sleep(afterMs).then(() => client.shutdown())]);
+    return { status, isComplete: rows === 250 };
+  }
+
+  test.for([40_500, 5_500])("resolves only if the helper has done all its work, after %i ms", (afterMs) =>
+    withClients(async (one) => {
+      const { status, isComplete } = await runJob(one, afterMs, ({ signal }) => signal.aborted);
+      expect(status).toBe(isComplete ? "fulfilled" : "rejected");
+    }),
+  );
+
+  test("resolves if the helper ignores its signal", () =>
+    withClients(async (one) => {
+      expect(await runJob(one, 40_500, () => false)).toEqual({ status: "fulfilled", isComplete: true });
+    }));
+});
 
 /** A callback that runs until it is asked to stop, and then takes its last step. */
 const worker =
