@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { typeErrors } from "../docs/compile.ts";
 
-/** The names that the user docs of the last release, d2b21d8e, import or present as the recipe toolkit. */
+/** The names that the user docs of the last release, 859f6bcc, import or present as the recipe toolkit. */
 const documented = {
   "@quorate/config": "Client ConfigTree ConfigWatcher",
   "@quorate/core": `
