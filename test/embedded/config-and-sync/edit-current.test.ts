@@ -64,7 +64,6 @@ describe.for(Object.entries(recipes))("edit() of a %s", ([, { code, open }]) => 
   test.for<[string, string, z.ZodType, (value: never) => unknown]>([
     ["an object", '{"timeout":5}', settings, (value: object) => ({ ...value, on: true })],
     ["a list", '[{"timeout":5}]', z.array(settings), (value: object[]) => [...value, { timeout: 1 }]],
-    ["a primitive", "5", settings.shape.timeout, (value: number) => value],
     ["a resolved placeholder", '{"a":"$A"}', z.object({ a: placeholder }), (value: object) => ({ ...value, b: 1 })],
   ])("rejects a replacement with the schema's output, for %s", async ([, text, schema, replace]) => {
     const { edit, read, stored } = await setUp(await zookeeper.open(), text, schema);
@@ -108,6 +107,7 @@ describe.for(Object.entries(recipes))("edit() of a %s", ([, { code, open }]) => 
   test.for<[string, string, z.ZodType | undefined, Change, string]>([
     ["a spread of the draft", '{"timeout":5}', settings, (draft) => ({ ...draft, a: 1 }), '{"timeout":5,"a":1}'],
     ["the draft", '{"timeout":5}', settings, (d, c) => Object.assign(d, { a: c.timeout }), '{"timeout":5,"a":5000}'],
+    ["a primitive that equals the output", "5", settings.shape.timeout, (d) => d * 1_000, "5000"],
     ["an object in place of null", "null", settings.nullable(), (_, c) => c ?? { timeout: 5 }, '{"timeout":5}'],
     ["a fallback in place of an unknown text", '{"a":"inof"}', level, (d) => ({ ...d, a: "warn" }), '{"a":"warn"}'],
     [
