@@ -108,6 +108,15 @@ function reenter(lock: AnyLock, options: object = {}): [Run, Run] {
   return [(callback) => lock.run(callback, options), (callback) => lock.run(callback)];
 }
 
+/** The helper takes the lock with `acquire()`, so only the job's `run()` can report that it was cut short. */
+function reenterByAcquire(lock: AnyLock, options: object = {}): [Run, Run] {
+  const helper: Run = async (callback) => {
+    await using lease = await lock.acquire();
+    return await callback(lease);
+  };
+  return [(callback) => lock.run(callback, options), helper];
+}
+
 function reentrantMutex(client: Client, handOffs?: number): Mutex {
   return new Mutex(client, "/a", { reentrant: true, handOffs });
 }
@@ -117,6 +126,11 @@ describe.for<[string, (client: Client) => [job: Run, helper: Run]]>([
   ["a reentrant mutex with handOffs", (client) => reenter(reentrantMutex(client, 10))],
   ["a reentrant mutex with runTimeoutMs", (client) => reenter(reentrantMutex(client), { runTimeoutMs: 600_000 })],
   ["a reentrant mutex with onRevoke", (client) => reenter(reentrantMutex(client), { onRevoke: () => {} })],
+  ["a reentrant mutex with acquire()", (client) => reenterByAcquire(reentrantMutex(client))],
+  [
+    "a reentrant mutex with acquire() and runTimeoutMs",
+    (client) => reenterByAcquire(reentrantMutex(client), { runTimeoutMs: 600_000 }),
+  ],
   ["a write lock", (client) => reenter(new ReadWriteLock(client, "/a", { reentrant: true }).write)],
   ["a read lock", (client) => reenter(new ReadWriteLock(client, "/a").read)],
   [
@@ -153,6 +167,20 @@ describe.for<[string, (client: Client) => [job: Run, helper: Run]]>([
       expect(await runJob(one, 40_500, () => false)).toEqual({ status: "fulfilled", isComplete: true });
     }));
 });
+
+test("a reentrant last write resolves in a shutdown if only its caller reads the signal", () =>
+  withClients(async (one) => {
+    const mutex = reentrantMutex(one);
+    let saved: string | undefined;
+    const running = mutex.run(async (lease) => {
+      await untilAborted(lease.signal);
+      const saving = mutex.run(() => sleep(100).then(() => "saved"));
+      await sleep(50);
+      saved = lease.signal.aborted ? await saving : undefined;
+    });
+    const [job] = await Promise.allSettled([running, sleep(60_000).then(() => one.shutdown())]);
+    expect([job.status, saved]).toEqual(["rejected", "saved"]);
+  }));
 
 /** A callback that runs until it is asked to stop, and then takes its last step. */
 const worker =
