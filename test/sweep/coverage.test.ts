@@ -28,7 +28,7 @@ const exempt = {
   ],
   isNotPublic: [
     /^(instanceReader|ServiceRegistry\.hasDiscovered)$/,
-    /^(Mutex|MultiLock|Semaphore)\.(take|tryTake|explainTimeout)$/,
+    /^(Mutex|MultiLock|Semaphore)\.(take|explainTimeout)$/,
     /^((Dubbo)?Registration\.open|LeasedItem\.(ackFinished|deliver|deadLetterInvalid|settle|holdOf|isOpen|timeOut))$/,
   ],
   isReExportedFromCore: [/^Client\./],
