@@ -2,7 +2,8 @@ import { getEventListeners } from "node:events";
 import type { Lease } from "@quorate/core";
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
 import { trackSettled } from "../../../test/support/fake/turns.ts";
-import { detachRunTimeout, inheritRunTimeout, runWithTimeout, untilGraceEnds, viewWithin } from "../src/timed-run.ts";
+import { runWithTimeout } from "../src/run-timeout/run-with-timeout.ts";
+import { detachRunTimeout, inheritRunTimeout, untilGraceEnds, viewWithin } from "../src/run-timeout/timed-lease.ts";
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
