@@ -51,7 +51,7 @@ export class TermSupervisor {
   async #releaseIfOverdue(): Promise<void> {
     const { term } = this;
     const { closed, logger } = this.#options;
-    const signal = term.endReason === "stopped" ? undefined : closed();
+    const signal = term.state === "stopped" ? undefined : closed();
     const hasEnded = await waitForCallback({ ...this.#waitOptions(), signal, term, logger });
     if (!hasEnded) await term[Symbol.asyncDispose]();
   }
@@ -66,7 +66,7 @@ export class TermSupervisor {
   #stepDownUnhealthy(): void {
     if (this.term.isReleased) return;
     // The cause of the failure, such as a database that hangs, may also keep the callback from ending.
-    if (this.term.endReason === undefined) this.#drainTimeoutMs ??= slowStopMs;
+    if (this.term.state === "active") this.#drainTimeoutMs ??= slowStopMs;
     this.term.stepDown("is ending: its health check failed");
   }
 
