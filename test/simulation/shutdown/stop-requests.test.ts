@@ -132,6 +132,11 @@ describe.for<[string, (client: Client) => [job: Run, helper: Run]]>([
     (client) => reenterByAcquire(reentrantMutex(client), { runTimeoutMs: 600_000 }),
   ],
   ["a write lock", (client) => reenter(new ReadWriteLock(client, "/a", { reentrant: true }).write)],
+  [
+    "a write lock with acquire() and runTimeoutMs",
+    (client) => reenterByAcquire(new ReadWriteLock(client, "/a", { reentrant: true }).write, { runTimeoutMs: 600_000 }),
+  ],
+  ["a read lock with acquire()", (client) => reenterByAcquire(new ReadWriteLock(client, "/a").read)],
   ["a read lock", (client) => reenter(new ReadWriteLock(client, "/a").read)],
   [
     "a reentrant mutex inside a multi-lock",
@@ -155,7 +160,7 @@ describe.for<[string, (client: Client) => [job: Run, helper: Run]]>([
     return { status, isComplete: rows === 250 };
   }
 
-  test.for([40_500, 5_500])("resolves only if the helper has done all its work, after %i ms", (afterMs) =>
+  test.for([40_500, 23_500])("resolves only if the helper has done all its work, after %i ms", (afterMs) =>
     withClients(async (one) => {
       const { status, isComplete } = await runJob(one, afterMs, ({ signal }) => signal.aborted);
       expect(status).toBe(isComplete ? "fulfilled" : "rejected");
