@@ -32,13 +32,16 @@ it.each<[string, string, () => unknown]>([
   await expect(async () => call()).rejects.toMatchObject(error);
 });
 
-it.each([{ onError() {} }, { backoff: 5 }, { backoff: {} }, { onError: "restart", backoff: "linear" }])(
-  "a latch accepts a class instance or inherited options with the unrelated fields %o",
-  (fields) => {
-    class Settings {
-      readonly id = "a";
-    }
-    expect(latch(Object.assign(new Settings(), fields)).id).toBe("a");
-    expect(latch(Object.create({ id: "a", ...fields })).id).toBe("a");
-  },
-);
+it.each<[object, string]>([
+  [{ onError() {} }, 'onError must be "stop" or "restart"'],
+  [{ backoff: 5 }, "backoff must be an object"],
+  [{ backoff: {} }, 'option "backoff" requires onError: "restart"'],
+  [{ onError: "restart", backoff: "linear" }, "backoff must be an object"],
+])("new LeaderLatch() rejects %o in a class instance or in inherited options", (fields, message) => {
+  class Settings {
+    readonly id = "a";
+  }
+  const error = expect.objectContaining({ code: "INVALID_ARGUMENT", message: expect.stringContaining(message) });
+  expect(() => latch(Object.assign(new Settings(), fields))).toThrow(error);
+  expect(() => latch(Object.create({ id: "a", ...fields }))).toThrow(error);
+});

@@ -43,12 +43,6 @@ describe('run() with onError: "restart"', () => {
       expect((await healthy.latch.participants()).map(({ id }) => id)).toEqual(["b", "a"]);
     }));
 
-  it("warns and uses the default delays if an inherited backoff is invalid", () =>
-    simulate(runs(1), async (world) => {
-      const { log } = await election(world)(Object.create({ onError: "restart", backoff: 5 }), fail);
-      expect(log).toEqual([expect.stringContaining("default backoff"), expect.stringContaining("rejoining")]);
-    }));
-
   it.for([fail, resign])("doubles the delay, and resets it after a long term that ends with %o", (end) =>
     simulate(runs(1), async (world) => {
       const long = (term: Term) => sleep(8_000).then(() => end(term));
