@@ -152,6 +152,33 @@ describe.for(Object.entries(loops))("with %s", ([, loop]) => {
 });
 
 test(
+  "drain() lets a loop finish that a job has started in the body of a consume() that has ended",
+  virtual(async ({ client }) => {
+    const [plans, steps] = [new Queue(client, "/plans"), new Queue(client, "/steps")];
+    await Promise.all([plans.put(1), steps.putMany([1, 2])]);
+    const done = new AbortController();
+    let started = 0;
+    const step = async (): Promise<void> => {
+      if (++started === 2) done.abort();
+      await sleep(2_000);
+    };
+    const running = queueRun(client, async () => {
+      let stepping: Promise<void> | undefined;
+      for await (const plan of plans.consume()) {
+        stepping = steps.run(step, { signal: done.signal });
+        await plan.ack();
+        break;
+      }
+      await stepping;
+    });
+    await until(() => started === 1);
+    await client.drain();
+    await running;
+    expect(started).toBe(2);
+  }),
+);
+
+test(
   "drain() removes its listeners, and those of the loops, from the callers' signals",
   virtual(async ({ client }) => {
     const { signal } = new AbortController();
@@ -255,20 +282,6 @@ test(
     expect(calls).toEqual({ started: 1, ended: 1 });
   }),
 );
-
-test("drain() stops a loop of a second copy of the packages", async () => {
-  vi.resetModules();
-  const copy = await import("@quorate/leader");
-  expect(copy.LeaderLatch).not.toBe(LeaderLatch);
-  await virtual(async ({ client }) => {
-    const latch = new copy.LeaderLatch(client, "/work");
-    const running = latch.run((term) => term.ended);
-    await until(() => latch.isLeader);
-    await client.drain();
-    expect(latch.isLeader).toBe(false);
-    await running;
-  })();
-});
 
 const instance = { name: "orders", address: "10.0.0.1", port: 1 };
 

@@ -56,6 +56,16 @@ test("a reloaded Mutex waits for the old one on the same client, and reports the
   await client.whenConnected();
 });
 
+test("drain() stops the run() of a reloaded LeaderLatch", async () => {
+  await using draining = await connect(server.connectString);
+  const latch = new copy.LeaderLatch(draining, "/drained");
+  const running = latch.run((term) => term.ended);
+  await eventually(() => latch.isLeader);
+  await draining.drain();
+  expect(latch.isLeader).toBe(false);
+  await running;
+});
+
 test("a reloaded Mutex shares the count of maxPending with the old one", async () => {
   const first = new Mutex(client, "/lock", { maxPending: 1 }).run(() => "ran");
   const second = new copy.Mutex(client, "/lock", { maxPending: 1 }).run(() => "ran");

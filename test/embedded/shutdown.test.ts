@@ -232,6 +232,11 @@ describe("shutdown()", () => {
       await shutdown({ httpServers: [{ server: serve(60_000), close: forever }] });
       expect(steps).toEqual(["close 26000", "closeAllConnections 26000", "closed 27000"]);
     },
+    "closes the client if a server without closeAllConnections(), as of HTTP/2, hangs": async (context) => {
+      const server = Object.assign(new EventEmitter(), { listening: true, close() {} });
+      await context.shutdown({ httpServers: [server] });
+      expect(context.steps).toEqual(["closed 26100"]);
+    },
     "logs a hook that fails, and waits for the other servers": async ({ shutdown, serve, steps, logs }) => {
       const failing = { server: serve(), close: () => Promise.reject(new Error("failed")) };
       await shutdown({ httpServers: [failing, serve(700)] });
