@@ -33,7 +33,7 @@ test.each([
   ["a schema", documents, 4],
   ["a schema that creates a URL", documents.transform((all) => ({ ...all, url: new URL("https://example.com/") })), 5],
   ["a schema that creates an instance", documents.transform((all) => ({ ...all, plan: new Plan() })), 5],
-])("a change of a ConfigTree with %s copies no unchanged document", async (_, schema, newObjects) => {
+])("a change of a ConfigTree with %s copies no unchanged document", async (_title, schema, newObjects) => {
   const stored = Array.from({ length: 20 }, (_, index) => [`n${index}`, '{"hosts": [{"port": 1}]}'] as const);
   const { tree, change } = await openTree(Object.fromEntries(stored), { schema });
   const before = new Set(objectsIn(tree.value));
