@@ -1,7 +1,7 @@
 import { createServer } from "node:http";
 import { type Client, connect, type HttpApp, type Lease, LeaseLostError } from "@quorate/core";
 import { untilAborted } from "@quorate/core/internal";
-import { MultiLock, Mutex, ReadWriteLock, Semaphore } from "@quorate/lock";
+import { MultiLock, Mutex, ReadWriteLock, runAsOwner, Semaphore } from "@quorate/lock";
 import { readSchedule, Schedule } from "@quorate/schedule";
 import { Queue } from "@quorate/sync";
 import { simulate } from "@quorate/testing/simulation";
@@ -137,6 +137,18 @@ describe.for<[string, (client: Client) => [job: Run, helper: Run]]>([
     (client) => reenterByAcquire(new ReadWriteLock(client, "/a", { reentrant: true }).write, { runTimeoutMs: 600_000 }),
   ],
   ["a read lock with acquire()", (client) => reenterByAcquire(new ReadWriteLock(client, "/a").read)],
+  [
+    "a write lock with an owner, and downgrades it",
+    (client) => {
+      const { write } = new ReadWriteLock(client, "/a");
+      const helper: Run = (callback) =>
+        runAsOwner("job", async () => {
+          await using lease = await (await write.acquire()).downgrade();
+          return await callback(lease);
+        });
+      return [(callback) => write.run(callback, { owner: "job" }), helper];
+    },
+  ],
   ["a read lock", (client) => reenter(new ReadWriteLock(client, "/a").read)],
   [
     "a reentrant mutex inside a multi-lock",
@@ -145,7 +157,7 @@ describe.for<[string, (client: Client) => [job: Run, helper: Run]]>([
       return [(callback) => new MultiLock(client, ["/b", "/c"]).run(() => job(callback)), helper];
     },
   ],
-])("in a shutdown, a job whose helper takes %s again", ([, create]) => {
+])("in a shutdown, a job whose helper reenters %s", ([, create]) => {
   /** Runs 25 batches of 2 s, and begins a shutdown meanwhile. */
   async function runJob(client: Client, afterMs: number, isStopped: (lease: AnyLease) => boolean) {
     const [job, helper] = create(client);
