@@ -64,6 +64,14 @@ describe.each([
     expect(await edited([1, 1, 2], (draft: number[]) => draft.splice(0, 1))).toBe("rejected");
   });
 
+  test("stores a copy of a stored array from which the callback has removed a duplicate", async () => {
+    expect(await edited([1, 1], (draft: number[]) => (draft.pop(), [...draft]))).toEqual([1]);
+  });
+
+  test("rejects the result of a map() that assigns to the items of a stored array", async () => {
+    expect(await edited([{ id: 1 }], (draft: { id: number }[]) => draft.map((item) => (item.id = 2)))).toBe("rejected");
+  });
+
   test.each<Case>([
     ["the changed draft", (draft) => Object.assign(draft, { size: 8 })],
     ["a copy of the changed draft", (draft) => ({ ...Object.assign(draft, { size: 8 }) })],

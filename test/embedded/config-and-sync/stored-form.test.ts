@@ -77,6 +77,26 @@ test("SharedValue.edit() with a schema changes an instance that the codec decode
   expect(await textAt(shared.path)).toBe('[["a",2]]');
 });
 
+test("SharedValue.edit() writes nothing if the callback only prints an instance that caches its text", async () => {
+  class Host {
+    readonly name: string;
+    cache: string | undefined;
+    constructor(name: string) {
+      this.name = name;
+    }
+    toString(): string {
+      return (this.cache ??= this.name);
+    }
+  }
+  const codec = {
+    decode: (data: Uint8Array) => ({ host: new Host(Buffer.from(data).toString().trim()) }),
+    encode: ({ host }: { host: Host }) => host.name,
+  };
+  const shared = new SharedValue(client, await store("db\n"), { codec });
+  await shared.edit((draft) => void draft.host.toString());
+  expect(await textAt(shared.path)).toBe("db\n");
+});
+
 test.each(["9007199254740993", "0.1234567890123456789012", "1e400", "1.0"])(
   "SharedValue.edit() keeps the text of the untouched number %s",
   async (digits) => {

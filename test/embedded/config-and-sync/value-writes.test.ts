@@ -79,6 +79,11 @@ describe.each<[string, Open]>([
     expect(seen).toEqual([{ id: 9007199254740994n }]);
   });
 
+  test("set() rejects a value that fails validation, and names the key", async () => {
+    const value = await open(await store({}), schema);
+    await expect(value.set({ pool: "many" as never })).rejects.toThrow(/the value is invalid.*pool/);
+  });
+
   test("set() stores the fallback of a schema over a string that the schema does not know", async () => {
     const path = await store({ mode: "shadow", modes: ["on", "shadow"] });
     const mode = z.enum(["off", "on"]).catch("off");
@@ -172,6 +177,7 @@ describe("compareAndSet() with a schema that strips stored keys", () => {
     ["a scalar that falls back to null", z.number().nullable().catch(null), "auto"],
     ["a list that falls back to an empty one", z.array(z.number()).catch([]), [1, "auto"]],
     ["a filtered list", filtered, ["a", "new"]],
+    ["a stripped key of a list's item", z.array(sized), [{ size: 1, added: 1 }]],
     ["a string that falls back to a list", z.array(z.string()).catch([]), "all"],
     ["a boolean that falls back to an object", sized.catch({ size: 1 }), true],
     ["a number that falls back to a string", z.string().catch("a"), 5],
@@ -220,10 +226,21 @@ describe("compareAndSet() with a schema that strips stored keys", () => {
   const items = [1, 2, 3].map((size) => ({ size, weight: 1 }));
   const coerced = z.object({ on: z.coerce.boolean(), at: z.coerce.date(), n: z.number() });
   const at = new Date("2027-01-01");
+  class Tag {
+    readonly #text: string;
+    constructor(text: string) {
+      this.#text = text;
+    }
+    toJSON(): string {
+      return this.#text;
+    }
+  }
+  const tagged = z.object({ tag: z.string().transform((text) => new Tag(text)), n: z.number() });
 
   test.each<[string, z.ZodType, unknown, unknown]>([
     ["a sorted list whose items have a default", sorted, [{ size: 2 }, { size: 1 }], items],
     ["an object with coerced values", coerced, { on: 1, at: "2027-01-01", n: 1 }, { on: true, at, n: 2 }],
+    ["an object with a new instance for the stored text", tagged, { tag: "a", n: 1 }, { tag: new Tag("a"), n: 2 }],
     ["a list that the schema joins", z.array(z.string()).transform((all) => all.join(";")), ["a", "b"], ["c"]],
   ])("accepts a change of %s, which hides no data", async (_, part, data, next) => {
     const shared = new SharedValue(client, await store({ part: data }), { schema: z.object({ part }) });

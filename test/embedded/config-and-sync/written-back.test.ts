@@ -74,6 +74,11 @@ describe.each<[string, (path: string, schema: z.ZodType<object>) => Promise<unkn
     ["a list whose output overlaps its stored items", z.array(seconds), [1, 1_000]],
     ["a wrapped password that is the schema's default", z.string().default("example").pipe(password), undefined],
     ["a resolved placeholder", z.string().transform((text) => text.replace("$PASSWORD", "example")), "a:$PASSWORD"],
+    [
+      "a resolved placeholder in a list with a number",
+      z.array(z.coerce.string().transform((text) => text.replace("$PASSWORD", "example"))),
+      [80, "$PASSWORD"],
+    ],
   ])("rejects %s and names edit()", async (_name, field, key) => {
     expect(await run(field, key)).toEqual({ error: expect.stringMatching(/key.*edit\(\)/), stored: { key, pool: 1 } });
   });
@@ -88,6 +93,7 @@ describe.each<[string, (path: string, schema: z.ZodType<object>) => Promise<unkn
     ],
     ["a normalized string", z.string().trim().toLowerCase(), " Info ", "info"],
     ["a coerced number", z.coerce.number(), "80", 80],
+    ["a coerced string", z.coerce.string(), 80, "80"],
     ["a URL", url, "http://a/", "http://a/"],
     ["a sorted list", z.array(z.number()).transform((list) => list.toSorted((a, b) => a - b)), [2, 1], [1, 2]],
   ])("stores %s", async (_name, field, before, key) => {

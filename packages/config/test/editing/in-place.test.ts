@@ -61,6 +61,23 @@ const cases: Readonly<Record<Documents, readonly Case[]>> = {
       (d) => void (d.id = 5),
       '{"id": 5}',
     ],
+    ["replacing an object with a list", '{"a": {"x": 1}, "b": 1.0}', (d) => void (d.a = [1]), '{"a": [1], "b": 1.0}'],
+    ["copying an exact number with an exponent", '{"a": 0.5e1}', (d) => void (d.b = d.a), '{"a": 0.5e1, "b": 5}'],
+    [
+      "a long integer that the callback has rounded",
+      '{"id": 9007199254740993, "n": 1}',
+      (d) => ({ id: Number(d.id), n: 2 }),
+      '{"id": 9007199254740993, "n": 2}',
+    ],
+    ["appending to single-line items", '[\n  {"a":1}\n]', (d) => void d.push({ a: 2 }), '[\n  {"a":1},\n  {"a":2}\n]'],
+    ["changing a nested list next to a removed item", "[[1.0], 5]", (d) => void (d.pop(), d[0].push(2)), "[[1.0,2]]"],
+    ["removing the last of two equal items", "[1.0, 1.00]", (d) => void d.pop(), "[1.0]"],
+    [
+      "changing an item before a removed one",
+      '[{"n":1.0,"k":1},{"n":2.0,"k":1},{"n":3.0,"k":1}]',
+      (d) => void (d.splice(1, 1), (d[0].k = 2)),
+      '[{"n":1.0,"k":2},{"n":3.0,"k":1}]',
+    ],
   ],
   yaml: [
     [
@@ -123,6 +140,15 @@ const cases: Readonly<Record<Documents, readonly Case[]>> = {
       "id: 9007199254740993\nmax: 9007199254740993\n",
     ],
     ["a tagged value", "a: !!str 5\n", (d) => void (d.a = 5), "a: 5\n"],
+    ["replacing a map whose last line has a comment", "a:\n  b: 1 # about b\n", (d) => void (d.a = 5), "a: 5\n"],
+    ["replacing an item with a nested comment", "- a:\n    # c\n    x: 1\n  b: 2\n", () => [{ c: 3 }], "- c: 3\n"],
+    ["prepending to a list on the line of a dash", "- - a\n", (d) => void d[0].unshift("b"), "- - b\n  - a\n"],
+    [
+      "moving a number and a string with the same digits",
+      '- 1 # number\n- "1" # string\n- a\n- b\n- c\n',
+      (d) => [...d.slice(2), d[1], d[0]],
+      '- a\n- b\n- c\n- "1" # string\n- 1 # number\n',
+    ],
   ],
   toml: [
     [
@@ -175,6 +201,9 @@ const cases: Readonly<Record<Documents, readonly Case[]>> = {
       "l = [\n  1, # one\n  2, # two\n  3,\n]\n",
     ],
     ["an inline table", "a = { x = 1.0, y = 2 }\n", (d) => void (d.a.y = 3), "a = { x = 1.0, y = 3 }\n"],
+    ["replacing dotted keys with a scalar", "a.x = 1\nb = 2\na.y = 3\n", (d) => void (d.a = 5), "b = 2\na = 5\n"],
+    ["replacing a table with a scalar", "n = 1\n[b]\n[a]\nx = 1\n", (d) => void (d.a = 5), "n = 1\na = 5\n[b]\n"],
+    ["appending to an empty array with a comment", "l = [ # c\n]\n", (d) => void d.l.push(1), "l = [1 # c\n]\n"],
   ],
   properties: [
     [
@@ -221,6 +250,7 @@ test.each<[about: string, Documents, before: string, Change, location: string]>(
     ({ id }) => ({ other: id }),
     "other",
   ],
+  ["a fraction with an exponent moved in a list", "json", "[0.12345678901234567890e-1, 1]", (d) => d.toReversed(), "1"],
   ["a high-precision fraction moved in a list", "json", "[0.12345678901234567890, 1]", (d) => d.toReversed(), "1"],
   [
     "removing one of two numbers that are equal in JavaScript",
