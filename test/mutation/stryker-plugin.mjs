@@ -7,6 +7,13 @@ export { strykerValidationSchema } from "@stryker-mutator/vitest-runner";
 
 const [vitestPlugin] = vitestPlugins;
 
+/** A static mutant has no covering tests. It gets all files with this word in their path. */
+function testPathOf(sourceFile) {
+  const [, name, folder] = /(\w+)[\\/]src[\\/](?!.*packages)(\w*)/.exec(sourceFile);
+  if (name === "document") return "config";
+  return folder === "shutdown" ? folder : name;
+}
+
 function createRunner(injector) {
   const runner = vitestPlugin.factory(injector);
   /** The worker of each of vitest's projects. */
@@ -45,8 +52,7 @@ function createRunner(injector) {
     },
     dryRun: (options) => runner.dryRun(options),
     mutantRun(mutant) {
-      // A static mutant has no covering tests. It gets all files with its package's name in their path.
-      const tests = mutant.testFilter ?? [`${/(\w+)[\\/]src[\\/](?!.*packages)/.exec(mutant.sandboxFileName)[1]}#`];
+      const tests = mutant.testFilter ?? [`${testPathOf(mutant.sandboxFileName)}#`];
       return testMutant({ run: (...args) => run(mutant, ...args), restart }, tests);
     },
     dispose: () => restart().then(() => runner.dispose()),
