@@ -55,6 +55,18 @@ test("two references to a part of a schema's output stay one object after a chan
   expect(byName.get("b")).toBe(chosen);
 });
 
+test("two equal parts of a schema's output stay two objects after a change of a ConfigTree", async () => {
+  const schema = z
+    .object({ plans: z.record(z.string(), z.object({ seats: z.int() })), active: z.string() })
+    .transform(({ plans, active }) => ({ current: plans[active], plans, active }));
+  const plans = '{"free": {"seats": 1}, "trial": {"seats": 1}}';
+  const { tree, change } = await openTree({ plans, active: '"free"' }, { schema });
+  await change("active", '"trial"');
+  const value = tree.value as z.output<typeof schema>;
+  expect(value.current).toBe(value.plans["trial"]);
+  expect(value.current).not.toBe(value.plans["free"]);
+});
+
 test.each([
   ["a shorter array", "[1, 2]", "[1]"],
   ["a removed key", '{"x": 1, "y": 2}', '{"x": 1}'],
