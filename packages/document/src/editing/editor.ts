@@ -278,7 +278,7 @@ function replaceChild({ text, syntax }: Editing, child: Child, lines: string): S
   const start = child.colon ?? child.start;
   const comment = syntax.hasComments ? commentAfter(text, end) : "";
   const [first = "", ...others] = lines.split("\n");
-  const afterQuotedKey = text.slice(start, span.start).replace(/^(?:"(?:[^"\\]|\\.)*"|(?:'[^']*')+)/, "");
+  const afterQuotedKey = text.slice(start, span.start).replace(/^(?:"(?:[^"\\]|\\.)*"|'[^']*')/, "");
   const beforeValue = /(?:^-|:)(?: +[&!]\S*)*(\s+#.*)/s.exec(afterQuotedKey)?.[1] ?? "";
   const remark = beforeValue.trimEnd() + (span.kind === "scalar" || span.layout === "flow" ? comment.trimEnd() : "");
   return { start, end: end + comment.length, text: [first + remark, ...others].join("\n") };
