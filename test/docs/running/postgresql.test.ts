@@ -43,7 +43,7 @@ const closeConnections = (): Promise<string> =>
 /** A holder calls this service between its read and its write, and the test decides when it responds. */
 async function serveInterest(
   stage: Stage,
-): Promise<{ responses: ServerResponse[]; start: () => Promise<RunningProcess> }> {
+): Promise<{ responses: ServerResponse[]; start: (change?: (code: string) => string) => Promise<RunningProcess> }> {
   const responses: ServerResponse[] = [];
   const service = createServer((_request, response) => responses.push(response)).listen(0, "127.0.0.1");
   onTestFinished(() => void service.close());
@@ -52,7 +52,10 @@ async function serveInterest(
   // A holder waits for the test, however slow the machine is.
   const edit = (code: string): string =>
     code.replace("https://example.org", address).replace("timeout(10_000)", "timeout(300_000)");
-  return { responses, start: () => startBlock(compiled.fileOf(block), scene, stage, edit) };
+  return {
+    responses,
+    start: (change = (code) => code) => startBlock(compiled.fileOf(block), scene, stage, (code) => change(edit(code))),
+  };
 }
 
 test("the PostgreSQL example rejects a frozen holder's write between the next holder's read and write", async () => {
@@ -82,6 +85,34 @@ test("the PostgreSQL example rejects a frozen holder's write between the next ho
   await using late = await start();
   expect(await late.result).toMatchObject({ status: 1, stderr: expect.stringContaining("account 17 does not exist") });
   expect(await database.query("SELECT balance, token FROM accounts")).toBe("110|1000000000000000");
+});
+
+test("the PostgreSQL example lets the next holder write if a holder freezes before its commit", async () => {
+  await using stage = await Stage.open();
+  const { responses, start } = await serveInterest(stage);
+  // The transaction that the page advises for writes to other rows.
+  const begin = `const connection = await database.connect();
+    connection.on("error", (error) => console.error(error.message));
+    await connection.query("BEGIN");
+    const written = await connection.query(`;
+  const commit = `process.kill(process.pid, "SIGSTOP");
+    await connection.query("COMMIT").catch(() => console.log("not committed")).finally(() => connection.release());
+    if (written.rowCount`;
+  await using frozen = await start((code) =>
+    code.replace("const written = await database.query(", begin).replace("if (written.rowCount", commit),
+  );
+  (await eventually(() => responses[0])).end('{"interest":1}');
+  // An uncommitted update sets the row's xmax.
+  await eventually(async () => expect(await database.query("SELECT xmax::text <> '0' FROM accounts")).toBe("t"));
+  for (const { sessionId } of stage.server.leaks().ephemerals) stage.server.expireSession(sessionId);
+
+  await using next = await start();
+  (await eventually(() => responses[1])).end('{"interest":10}');
+  expect(await next.result).toEqual({ status: 0, stdout: "", stderr: "" });
+
+  frozen.kill("SIGCONT");
+  expect(await frozen.result).toMatchObject({ stdout: expect.stringContaining("not committed") });
+  expect(await balance()).toBe("110");
 });
 
 test.for([
