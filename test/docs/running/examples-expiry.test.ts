@@ -11,6 +11,9 @@ import { orders as feed } from "../../../examples/feed-consumer/src/feed.ts";
 import { openLimits } from "../../../examples/hot-config/src/limits.ts";
 import { openDatabase } from "../../../examples/nightly-job/src/database.ts";
 import { makeReport } from "../../../examples/nightly-job/src/nightly-report.ts";
+import { demoBackend } from "../../../examples/tenants/src/backend.ts";
+import { createTenant } from "../../../examples/tenants/src/control-plane/admin.ts";
+import { runWorker } from "../../../examples/tenants/src/worker/worker.ts";
 import { partitionsOf, work } from "../../../examples/worker-pool/src/worker.ts";
 import { processLogger } from "../../../packages/core/src/diagnostics/default-logger.ts";
 import { eventually } from "../../support/eventually.ts";
@@ -129,6 +132,24 @@ const longRunning: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
     expect(handled.map(({ position }) => position)).toEqual([1, 2, 2]);
     const [name] = await stage.client.children("/leaders/feed");
     expect(await stage.client.exists(`/leaders/feed/${name}`)).toMatchObject({ czxid: handled[2]?.token });
+    await Promise.all([client.drain(), running]);
+  },
+
+  async tenants(stage) {
+    await using client = await connect(stage.server.connectString);
+    await createTenant(client, "acme", { source: "orders" });
+    const positions: number[] = [];
+    const running = runWorker(client, {
+      ...demoBackend,
+      async storeEvent(_tenant, position, _token, signal) {
+        if (positions.push(position) === 2) await untilAborted(signal);
+      },
+    });
+    await Promise.race([running, eventually(() => positions.length === 2)]);
+    await stage.expireSessions();
+    await Promise.race([running, eventually(() => positions.length >= 3)]);
+    // Only the interrupted event is repeated.
+    expect(positions.slice(0, 3)).toEqual([1, 2, 2]);
     await Promise.all([client.drain(), running]);
   },
 

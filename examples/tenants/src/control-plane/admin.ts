@@ -1,0 +1,86 @@
+import { randomUUID } from "node:crypto";
+import { ConfigWatcher } from "@quorate/config";
+import type { Client } from "@quorate/core";
+import { Mutex } from "@quorate/lock";
+import * as z from "zod";
+import { configPath, historyPath, removalLockPath } from "../paths.ts";
+import { decode, documentSchema, settingsSchema } from "../tenant.ts";
+
+/** Names one write. The number alone would not, because it restarts at 0 if a tenant is created again. */
+export interface Version {
+  readonly version: number;
+  readonly mzxid: bigint;
+}
+
+export class TenantExistsError extends Error {}
+export class StaleVersionError extends Error {}
+
+const timeoutMs = 10_000;
+/** Rejects unknown keys and the generation, and adds no defaults. */
+const changesSchema = z.partialRecord(settingsSchema.keyof(), z.unknown());
+
+/** The watcher has no schema, because `open()` would then reject for a tenant that needs a repair. */
+async function openConfig(client: Client, id: string) {
+  await client.sync(configPath(id), { timeoutMs });
+  return ConfigWatcher.open(client, configPath(id), { default: {}, history: 20, timeoutMs });
+}
+
+/** Returns the stored document, even an invalid one. @throws NoNodeError */
+export async function readTenant(client: Client, id: string): Promise<{ document: unknown; version: Version }> {
+  await client.sync(configPath(id), { timeoutMs }); // another control plane may have written through another server
+  const { data, stat } = await client.get(configPath(id), { timeoutMs });
+  return { document: decode(data), version: stat };
+}
+
+/** Creates the tenant only if it is absent. @throws TenantExistsError; BadVersionError if a concurrent call wins */
+export async function createTenant(client: Client, id: string, settings: unknown, author?: string): Promise<Version> {
+  const document = { ...changesSchema.parse(settings), generation: randomUUID() };
+  documentSchema.parse(document);
+  await using config = await openConfig(client, id);
+  const { version } = config;
+  if (version.source !== "default") throw new TenantExistsError(`tenant ${id} exists`);
+  // The version of the default matches only while no document is stored.
+  return await config.set(document, { version, author, timeoutMs });
+}
+
+/** Changes the given keys, and keeps all others, such as those of a newer release. @throws BadVersionError, NoNodeError */
+export async function editTenant(
+  client: Client,
+  id: string,
+  settings: unknown,
+  options: { readonly version: Version; readonly author?: string | undefined },
+): Promise<Version> {
+  const changes = changesSchema.parse(settings);
+  await using config = await openConfig(client, id);
+  return await config.edit(
+    (draft) => {
+      documentSchema.parse(Object.assign(draft as object, changes));
+    },
+    { ...options, timeoutMs },
+  );
+}
+
+/**
+ * Deletes the configuration and its history in one transaction. The workers then stop the tenant's jobs, and the sweeper
+ * deletes their data.
+ *
+ * @throws StaleVersionError, NoNodeError; BadVersionError if a concurrent edit wins
+ */
+export async function removeTenant(client: Client, id: string, expected: Version): Promise<void> {
+  // The server compares only the version's number. Without the lock, the tenant could be removed and created again
+  // after the check below, and the new tenant could have the same number.
+  await new Mutex(client, removalLockPath).run(
+    async (lease) => {
+      const options = { signal: lease.signal, timeoutMs };
+      const { stat } = await client.get(configPath(id), options);
+      if (stat.mzxid !== expected.mzxid) throw new StaleVersionError(`tenant ${id} has changed`);
+      const history = historyPath(id);
+      const entries = (await client.exists(history, options)) && (await client.children(history, options));
+      const transaction = lease.transaction().delete(configPath(id), { version: stat.version });
+      for (const entry of entries ?? []) transaction.delete(`${history}/${entry}`);
+      if (entries !== undefined) transaction.delete(history);
+      await transaction.commit({ timeoutMs });
+    },
+    { timeoutMs },
+  );
+}

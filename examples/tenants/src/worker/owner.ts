@@ -1,0 +1,41 @@
+import { createHash } from "node:crypto";
+import { once } from "node:events";
+import type { Shard } from "@quorate/shards";
+import type { Tenant } from "../tenant.ts";
+import type { Catalog } from "./catalog.ts";
+
+export const shardCount = 16;
+
+/** All releases must use the same hash, or a tenant has two owners during a deploy. */
+function shardOf(id: string): number {
+  return createHash("sha256").update(id).digest().readUInt32BE() % shardCount;
+}
+
+/** Runs the tenants of one shard, until the shard's signal aborts and all of them have stopped. */
+export async function ownTenants(
+  shard: Shard,
+  catalog: Catalog,
+  runTenant: (tenant: Tenant, signal: AbortSignal) => Promise<void>,
+): Promise<void> {
+  const running = new Map<string, { stop: AbortController; stopped: Promise<void> }>();
+
+  function restart(id: string): void {
+    if (shardOf(id) !== shard.id) return;
+    const previous = running.get(id);
+    previous?.stop.abort();
+    const stop = new AbortController();
+    const run = async (): Promise<void> => {
+      await previous?.stopped; // only this tenant waits for its previous jobs
+      const tenant = catalog.tenants.get(id);
+      if (tenant !== undefined) await runTenant(tenant, AbortSignal.any([shard.signal, stop.signal]));
+      if (running.get(id)?.stop === stop) running.delete(id);
+    };
+    running.set(id, { stop, stopped: run() });
+  }
+
+  catalog.listeners.add(restart);
+  for (const id of catalog.tenants.keys()) restart(id);
+  if (!shard.signal.aborted) await once(shard.signal, "abort");
+  catalog.listeners.delete(restart);
+  await Promise.all([...running.values()].map(({ stopped }) => stopped));
+}
