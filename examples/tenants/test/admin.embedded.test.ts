@@ -5,14 +5,15 @@ import type { Client } from "@quorate/core";
 import { EmbeddedServer } from "@quorate/testing";
 import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { createAdminServer } from "../src/control-plane/http.ts";
-import { configPath } from "../src/paths.ts";
-import { connectQuietly, pathsWith } from "./support.ts";
+import { configPath, removalLockPath } from "../src/paths.ts";
+import { connectQuietly, pathsWith, remove } from "./support.ts";
 
+let zookeeper: EmbeddedServer;
 let client: Client;
 let url: string;
 
 beforeEach(async () => {
-  const zookeeper = await EmbeddedServer.start();
+  zookeeper = await EmbeddedServer.start();
   onTestFinished(() => zookeeper.close());
   client = await connectQuietly(zookeeper.connectString);
   const server = createAdminServer(client);
@@ -70,19 +71,47 @@ test.for(["PATCH", "DELETE"])("%s changes nothing without the current ETag", asy
   expect((await send("GET")).etag).toBe(again.etag);
 });
 
-test("DELETE keeps a tenant that is edited after the check of the ETag", async () => {
-  const { etag } = await create();
+/** Runs `action` once, after a DELETE has checked its ETag and before it commits. */
+function duringRemoval(action: () => Promise<unknown>): void {
   const children = client.children.bind(client);
   const spy = vi.spyOn(client, "children").mockImplementation(async (path, options) => {
     if (path.endsWith(".history/acme")) {
       spy.mockRestore();
-      await send("PATCH", { body: { source: "returns" }, etag });
+      await action();
     }
     return children(path, options);
   });
+}
+
+test("DELETE keeps a tenant that is edited after the check of the ETag", async () => {
+  const { etag } = await create();
+  duringRemoval(() => send("PATCH", { body: { source: "returns" }, etag }));
   expect((await send("DELETE", { etag })).status).toBe(412);
   expect(await stored()).toMatchObject({ source: "returns" });
 });
+
+test("a DELETE that has lost its lock keeps a tenant that was created again meanwhile", async () => {
+  const { etag } = await create();
+  duringRemoval(async () => {
+    await client.delete(`${removalLockPath}/${(await client.children(removalLockPath))[0]}`);
+    await using other = await connectQuietly(zookeeper.connectString);
+    await remove(other, "acme");
+    await create("returns");
+  });
+  expect((await send("DELETE", { etag })).status).toBe(503);
+  expect(await stored()).toMatchObject({ source: "returns" });
+});
+
+test.for(["before", "after"] as const)(
+  "DELETE removes all or nothing if the connection is lost %s its transaction is applied",
+  async (when) => {
+    const { etag } = await create();
+    const paths = await pathsWith(client, "acme");
+    zookeeper.failNext({ op: "multi", path: configPath("acme"), when });
+    expect((await send("DELETE", { etag })).status).toBe(503);
+    expect(await pathsWith(client, "acme")).toEqual(when === "before" ? paths : []);
+  },
+);
 
 test.for([{ source: "" }, { sorce: "typo" }, { generation: crypto.randomUUID() }])(
   "PUT and PATCH reject invalid settings (%#)",

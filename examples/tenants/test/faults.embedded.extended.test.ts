@@ -3,13 +3,18 @@ import { expect, test } from "vitest";
 import { createTenant } from "../src/control-plane/admin.ts";
 import { runSweeper } from "../src/control-plane/sweeper.ts";
 import { configPath } from "../src/paths.ts";
+import { shardOf } from "../src/worker/owner.ts";
 import { runWorker } from "../src/worker/worker.ts";
 import { connectQuietly, pathsWith, Recorder, remove } from "./support.ts";
 
-const tenants = (prefix: string, length: number): string[] => Array.from({ length }, (_, i) => `t-${prefix}-${i}`);
-const healthy = tenants("healthy", 4);
-/** Enough of them that some share a shard with a healthy tenant. */
-const failing = tenants("failing", 8);
+const healthy = ["t-a", "t-b", "t-c", "t-d"];
+/** Each healthy tenant shares its shard with a tenant that always fails. */
+const failing = healthy.map((neighbour) => {
+  for (let i = 0; ; i++) {
+    const id = `${neighbour}-failing-${i}`;
+    if (shardOf(id) === shardOf(neighbour)) return id;
+  }
+});
 
 test("under faults, no tenant has two owners, a failing tenant delays no other, and removal leaves nothing", ({
   signal,

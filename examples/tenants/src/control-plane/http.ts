@@ -1,4 +1,4 @@
-import { createServer, type IncomingMessage, type Server } from "node:http";
+import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import { json } from "node:stream/consumers";
 import { ConfigInvalidError } from "@quorate/config";
 import { BadVersionError, type Client, NoNodeError, ZnodeReplacedError } from "@quorate/core";
@@ -56,17 +56,19 @@ function statusOf(error: unknown): number {
   return conflicts.some((type) => error instanceof type) ? 412 : 503;
 }
 
-/** The admin API. It has no authentication and no limit on a body's size, so run it after a proxy that has both. */
+async function respond(client: Client, request: IncomingMessage, response: ServerResponse): Promise<void> {
+  try {
+    const { status, version, document } = await route(client, request);
+    if (version !== undefined) response.setHeader("etag", formatETag(version));
+    response.writeHead(status, { "content-type": "application/json" }).end(JSON.stringify(document));
+  } catch (error) {
+    const status = statusOf(error);
+    if (status === 503) client.logger.error(`${request.method} ${request.url} failed`, { error });
+    response.writeHead(status).end(error instanceof z.ZodError ? z.prettifyError(error) : undefined);
+  }
+}
+
+/** The admin API. It has no authentication and no limit on a body's size, so it needs a proxy that has both. */
 export function createAdminServer(client: Client): Server {
-  return createServer(async (request, response) => {
-    try {
-      const { status, version, document } = await route(client, request);
-      if (version !== undefined) response.setHeader("etag", formatETag(version));
-      response.writeHead(status, { "content-type": "application/json" }).end(JSON.stringify(document));
-    } catch (error) {
-      const status = statusOf(error);
-      if (status === 503) client.logger.error(`${request.method} ${request.url} failed`, { error });
-      response.writeHead(status).end(error instanceof z.ZodError ? z.prettifyError(error) : undefined);
-    }
-  });
+  return createServer((request, response) => void respond(client, request, response));
 }

@@ -7,7 +7,7 @@ import type { Catalog } from "./catalog.ts";
 export const shardCount = 16;
 
 /** All releases must use the same hash, or a tenant has two owners during a deploy. */
-function shardOf(id: string): number {
+export function shardOf(id: string): number {
   return createHash("sha256").update(id).digest().readUInt32BE() % shardCount;
 }
 

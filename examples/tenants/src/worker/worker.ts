@@ -28,6 +28,11 @@ export async function runWorker(client: Client, backend: Backend): Promise<void>
     (shard) => ownTenants(shard, catalog, (tenant, signal) => runJobs(shard, tenant, signal)),
     { signal: stop.signal },
   );
-  // A worker whose catalog has ended would miss every change, so it hands its shards over.
-  await Promise.all([owning.finally(() => catalog.close()), catalog.ended.finally(() => stop.abort())]);
+  try {
+    await Promise.race([owning, catalog.ended]);
+  } finally {
+    stop.abort(); // a worker whose catalog has ended would miss every change, so it hands its shards over
+    await catalog.close();
+    await owning;
+  }
 }
