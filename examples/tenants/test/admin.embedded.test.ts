@@ -34,6 +34,12 @@ async function send(
 const create = (source = "orders") => send("PUT", { body: { source } });
 const stored = async (): Promise<object> => JSON.parse((await send("GET")).text);
 
+test("PUT does not replace a tenant whose document was emptied", async () => {
+  await create();
+  await client.set(configPath("acme"), "");
+  expect((await create()).status).toBe(412);
+});
+
 test("PUT creates a tenant only if it is absent, also among concurrent requests", async () => {
   const sources = ["a", "b", "c"];
   const statuses = (await Promise.all(sources.map((source) => create(source)))).map(({ status }) => status);

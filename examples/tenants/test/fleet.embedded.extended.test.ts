@@ -1,3 +1,4 @@
+import { ConfigWatcher } from "@quorate/config";
 import { type Client, LeaseLostError } from "@quorate/core";
 import { Shards } from "@quorate/shards";
 import { simulate, type World } from "@quorate/testing/simulation";
@@ -59,6 +60,31 @@ fleetTest("an invalid tenant keeps its last valid value and its data, while othe
   expect(recorder.eventsOf("globex").at(-1)?.source).toBe("returns");
   expect(fleet.errors).toEqual([expect.stringContaining("invalid configuration of tenant acme")]);
 });
+
+const mistakes: Record<string, (admin: Client, config: ConfigWatcher) => Promise<unknown>> = {
+  deleted: (admin) => admin.delete(configPath("acme")),
+  "replaced by another tenant's": (_, config) => config.set({ source: "orders", generation: crypto.randomUUID() }),
+};
+
+for (const [name, mistake] of Object.entries(mistakes)) {
+  fleetTest(`a rollback resumes at the checkpoint after a document was ${name} by hand`, async (fleet) => {
+    const { world, admin, recorder } = fleet;
+    await fleet.create("acme");
+    await using config = await ConfigWatcher.open(admin, configPath("acme"), { history: 20 });
+    const { version } = config;
+    fleet.startWorker("a");
+    fleet.startSweeper();
+    await world.run("4s");
+    const position = recorder.eventsOf("acme").length;
+    await mistake(admin, config);
+    await world.run("7s");
+    await config.rollback(version);
+    const before = recorder.events.length;
+    await world.run("2s");
+    expect(position).toBeGreaterThan(3);
+    expect(recorder.events.at(before + 1)?.position).toBeGreaterThan(position);
+  });
+}
 
 fleetTest("a new worker starts while one tenant is invalid, and runs that tenant after its repair", async (fleet) => {
   const { world, admin, recorder } = fleet;

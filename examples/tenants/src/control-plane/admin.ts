@@ -38,7 +38,9 @@ export async function createTenant(client: Client, id: string, settings: unknown
   documentSchema.parse(document);
   await using config = await openConfig(client, id);
   const { version } = config;
-  if (version.source !== "default") throw new TenantExistsError(`tenant ${id} exists`);
+  // The watcher also uses its default for an emptied znode.
+  const exists = version.source !== "default" || (await client.exists(configPath(id), { timeoutMs })) !== undefined;
+  if (exists) throw new TenantExistsError(`tenant ${id} exists`);
   // The version of the default matches only while no document is stored.
   return await config.set(document, { version, author, timeoutMs });
 }

@@ -1,26 +1,35 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { type CachedNode, type Client, NoNodeError, NotEmptyError, type Znode } from "@quorate/core";
-import { configPath, configsPath, dataPath, parseDataName } from "../paths.ts";
+import { ignoreNoNode } from "@quorate/core/recipe";
+import { configPath, configsPath, dataPath, historyPath, parseDataName } from "../paths.ts";
 import { decode, documentSchema } from "../tenant.ts";
 
-const generationSchema = documentSchema.pick({ generation: true });
 const timeoutMs = 10_000;
 
-/** A document without a readable generation proves nothing, so its tenant keeps all data. */
-function isRemoved(generation: string, config: Znode | CachedNode | undefined): boolean {
-  if (config === undefined) return true;
-  const current = generationSchema.safeParse(decode(config.data));
-  return current.success && current.data.generation !== generation;
+function mentions(znode: Znode | CachedNode | undefined, generation: string): boolean {
+  return Buffer.from(znode?.data ?? []).includes(generation);
+}
+
+/**
+ * Whether neither the document nor a version in its history has the generation. A removal deletes both. After a mistake,
+ * such as a document that was deleted or replaced by hand, the history remains, so a rollback finds the data intact.
+ */
+async function isRemoved(client: Client, id: string, generation: string): Promise<boolean> {
+  // The cache may not have a new tenant yet, so only reads after a quorum sync decide.
+  await client.sync(configsPath, { quorum: true, timeoutMs });
+  const versions = (await ignoreNoNode(client.children(historyPath(id), { timeoutMs }))) ?? [];
+  const paths = [configPath(id), ...versions.map((name) => `${historyPath(id)}/${name}`)];
+  const znodes = await Promise.all(paths.map((path) => ignoreNoNode(client.get(path, { timeoutMs }))));
+  const [config] = znodes;
+  // Workers may still use the last valid value, which can be older than the history.
+  if (config !== undefined && !documentSchema.safeParse(decode(config.data)).success) return false;
+  return !znodes.some((znode) => mentions(znode, generation));
 }
 
 async function deleteIfRemoved(client: Client, name: string, id: string, generation: string): Promise<void> {
-  // The cache may not have a new tenant yet, so only a read after a quorum sync decides.
-  await client.sync(configsPath, { quorum: true, timeoutMs });
-  const config = await client.get(configPath(id), { timeoutMs }).catch((error: unknown) => {
-    if (error instanceof NoNodeError) return undefined;
-    throw error;
-  });
-  if (isRemoved(generation, config)) await client.delete(`${dataPath}/${name}`, { recursive: true, timeoutMs });
+  if (!(await isRemoved(client, id, generation))) return;
+  await client.delete(`${dataPath}/${name}`, { recursive: true, timeoutMs });
+  client.logger.info(`deleted the data of the removed tenant ${name}`);
 }
 
 /**
@@ -34,7 +43,7 @@ export async function runSweeper(client: Client, signal: AbortSignal, intervalMs
   while (!signal.aborted) {
     for (const name of directories.children(dataPath)) {
       const tenant = parseDataName(name);
-      if (signal.aborted || tenant === undefined || !isRemoved(tenant.generation, configs.get(tenant.id))) continue;
+      if (signal.aborted || tenant === undefined || mentions(configs.get(tenant.id), tenant.generation)) continue;
       await deleteIfRemoved(client, name, tenant.id, tenant.generation).catch((error: unknown) => {
         // A job is still stopping, or another sweeper was faster. The next pass retries after any error.
         if (error instanceof NotEmptyError || error instanceof NoNodeError) return;
