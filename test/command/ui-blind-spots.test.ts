@@ -145,15 +145,6 @@ describe.skipIf(!hasChromium)("quorate ui", () => {
     await expectTexts(".nothing", ["No matches."]);
   });
 
-  test("says that the filter skips the dead letters after the newest 100", async () => {
-    await createMany(101, "/app/queue/failed/q100-", (index) => `order ${index}.`);
-    await client.create("/app/queue/items");
-    await show();
-    await page.locator("#queue").waitFor();
-    await page.getByRole("searchbox").fill("order 0.");
-    expect(await page.locator(".nothing").innerText()).toContain("newest 100 dead letters");
-  });
-
   test("keeps the banner after a reconnect until it has read the tree again", async () => {
     await using candidate = await connect(server.connectString);
     await candidate.create("/app/leader/a-latch-", "anna", { mode: "ephemeral-sequential", parents: true });

@@ -76,7 +76,7 @@ describe.skipIf(!hasChromium)("queues and schedules in quorate ui", () => {
     const row = rowOf("queue", "invoices");
     await row.locator(".legend", { hasText: "110 failed" }).waitFor();
     await row.getByRole("button", { name: "Show 95 more" }).click();
-    await row.getByText("and 10 more").waitFor();
+    await row.getByText("1 to 100 of 110").waitFor();
     await confirm(row, "Discard all", async () => {
       await fail(queue, "2", "too late");
       await row.getByText("too late").waitFor();

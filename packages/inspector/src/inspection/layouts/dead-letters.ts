@@ -1,10 +1,11 @@
 import type { CachedNode } from "@quorate/core";
 import { fieldsOf, hex, joinPath, nodeName, parentPath, tryParseJson } from "@quorate/core/internal";
 import { type ItemName, jobIdOf, parseItemName } from "@quorate/sync";
-import type { FailedItem, QueueItem } from "../../view.ts";
+import { textOf } from "../../filter-text.ts";
+import type { FailedItem, FailedPage, QueueItem } from "../../view.ts";
 import type { ZnodeTree } from "./layout.ts";
 
-/** The maximum number of failed items to list, newest first. */
+/** The maximum number of failed items in an update or a page, newest first. */
 const maxListed = 100;
 const maxPayloadBytes = 256;
 const maxBinaryBytes = 32;
@@ -59,21 +60,46 @@ export function describeDeadLetters(
   tree: ZnodeTree,
 ): Pick<QueueItem, "failed" | "failedCount" | "failedUpTo"> {
   const all = deadLettersIn(queue, tree);
-  const failed = all.slice(0, maxListed).map(({ id, name, znode }): FailedItem => {
-    const reason = name.token === undefined ? undefined : tree.get(joinPath(queue, `details/${name.token}`))?.data;
-    return {
-      item: id,
-      ...describeJob(name, znode),
-      attempts: name.attempts,
-      sinceMs: Number(znode.stat.ctime),
-      path: znode.path,
-      bytes: znode.stat.dataLength,
-      ...(reason?.length ? { reason: Buffer.from(reason).toString() } : {}),
-      ...(znode.unreadable !== true && { payload: payloadOf(znode) }),
-    };
-  });
+  const failed = all.slice(0, maxListed).map((letter) => describeDeadLetter(queue, tree, letter));
   const [newest] = all;
   return { failed, failedCount: all.length, ...(newest && { failedUpTo: String(newest.znode.stat.czxid) }) };
+}
+
+/** The dead letters that contain `text`, ignoring case, in pages of 100. An index after the last page selects that page. */
+export function deadLetterPage(queue: string, tree: ZnodeTree, text: string, index: number): FailedPage {
+  const all = deadLettersIn(queue, tree);
+  const found = text === "" ? all : all.filter(containing(text, queue, tree));
+  const lastIndex = Math.max(0, Math.ceil(found.length / maxListed) - 1);
+  const shownIndex = Math.min(index, lastIndex);
+  const start = shownIndex * maxListed;
+  const failed = found.slice(start, start + maxListed).map((letter) => describeDeadLetter(queue, tree, letter));
+  return { failed, index: shownIndex, newer: start, count: found.length };
+}
+
+/** Whether a dead letter that the updates omit contains `text`, ignoring case. */
+export function hasUnlistedMatch(queue: string, tree: ZnodeTree, text: string): boolean {
+  return deadLettersIn(queue, tree)
+    .slice(maxListed)
+    .some(containing(text, queue, tree));
+}
+
+function containing(text: string, queue: string, tree: ZnodeTree): (letter: DeadLetter) => boolean {
+  const wanted = text.toLowerCase();
+  return (letter) => textOf(describeDeadLetter(queue, tree, letter)).includes(wanted);
+}
+
+function describeDeadLetter(queue: string, tree: ZnodeTree, { id, name, znode }: DeadLetter): FailedItem {
+  const reason = name.token === undefined ? undefined : tree.get(joinPath(queue, `details/${name.token}`))?.data;
+  return {
+    item: id,
+    ...describeJob(name, znode),
+    attempts: name.attempts,
+    sinceMs: Number(znode.stat.ctime),
+    path: znode.path,
+    bytes: znode.stat.dataLength,
+    ...(reason?.length ? { reason: Buffer.from(reason).toString() } : {}),
+    ...(znode.unreadable !== true && { payload: payloadOf(znode) }),
+  };
 }
 
 /** The job id of a name without a token depends on the stat, which is unknown without read permission. */

@@ -1,18 +1,23 @@
+import { useSignal } from "@preact/signals";
 import type { JSX } from "preact";
-import type { FailedItem, QueueItem } from "../../view.ts";
+import { useRef } from "preact/hooks";
+import type { FailedItem, FailedPage, QueueItem } from "../../view.ts";
 import { ChangeButton } from "../changes.tsx";
+import { beat } from "../clock.ts";
 import { counted, formatBytes } from "../format.ts";
+import { useLoaded } from "../loaded.ts";
 import { Age, Fold, ParticipantChip } from "../parts.tsx";
 import { linkTo } from "../route.ts";
+import { server } from "../server.ts";
 import { allowChanges } from "../state.ts";
-import { isWantedJob, jobPathsIn, shownAmong } from "./filter.ts";
+import { isWantedJob, jobPathsIn, matches, shownAmong, wanted } from "./filter.ts";
 import { UserText } from "./user-text.tsx";
 
 const shownFailures = 5;
 
 /** A stacked bar of ready, delayed, claimed and failed items. */
 export function QueueRow({ item }: { readonly item: QueueItem }): JSX.Element {
-  const { ready, delayed, claimed, more = 0, failed, failedCount, path } = item;
+  const { ready, delayed, claimed, more = 0, failedCount, path } = item;
   const parts = [
     ["ready", ready],
     ["delayed", delayed],
@@ -45,7 +50,7 @@ export function QueueRow({ item }: { readonly item: QueueItem }): JSX.Element {
           ))}
         </p>
       )}
-      {![...claimed, ...failed].some(isWantedJob) &&
+      {!claimed.some(isWantedJob) &&
         jobPathsIn(path).map((found) => (
           <p key={found} class="line">
             <span class="muted">found</span>
@@ -54,17 +59,64 @@ export function QueueRow({ item }: { readonly item: QueueItem }): JSX.Element {
             </a>
           </p>
         ))}
-      <AllFailuresActions item={item} />
-      {failed.length > 0 && (
-        <Fold
-          all={failed}
-          row={(one) => <FailureRow key={one.item} failure={one} queue={path} />}
-          first={shownFailures}
-          as="failures"
-          unlisted={failedCount - failed.length}
-          isPinned={shownAmong(failed, shownFailures)}
-        />
+      {failedCount > 0 && <DeadLetters key={wanted.value} item={item} text={wanted.value} />}
+    </div>
+  );
+}
+
+/** One page of the dead letters that match the filter. */
+function DeadLetters({ item, text }: { readonly item: QueueItem; readonly text: string }): JSX.Element {
+  const { path, failedCount } = item;
+  const top = useRef<HTMLDivElement>(null);
+  const index = useSignal(0);
+  const changes = useSignal(0);
+  // The updates contain only the newest dead letters. The page loads the others at each beat, and after its own changes.
+  const needsServer = failedCount > item.failed.length && (text !== "" || index.value > 0);
+  const loaded = useLoaded(needsServer ? `${index.value} ${changes.value} ${beat.value}` : "", async (signal) =>
+    needsServer ? server.deadLetters(path, text, index.value, signal) : undefined,
+  );
+  const listed = item.failed.filter(matches);
+  const newest = { failed: listed, index: 0, newer: 0, count: text === "" ? failedCount : listed.length };
+  const page = (needsServer ? loaded.value.value : undefined) ?? newest;
+  const turnTo = (next: number): void => {
+    index.value = next;
+    top.current?.scrollIntoView({ block: "start" });
+  };
+  return (
+    <div ref={top} class="dead-letters">
+      {/* These actions would also apply to the dead letters that the filter hides. */}
+      {(page.count === failedCount || matches(path)) && <AllFailuresActions item={item} />}
+      {page.count < failedCount && !matches(path) && (
+        <p class="muted">
+          The filter matches {page.count} of {counted(failedCount, "dead letter")}.
+        </p>
       )}
+      {needsServer && loaded.failure.value !== undefined && <p class="trouble">{loaded.failure.value}</p>}
+      <Fold
+        all={page.failed}
+        row={(one) => <FailureRow key={one.item} failure={one} queue={path} done={() => changes.value++} />}
+        first={shownFailures}
+        as="failures"
+      />
+      {page.count > page.failed.length && <Pager page={page} turnTo={turnTo} />}
+    </div>
+  );
+}
+
+function Pager({ page, turnTo }: { readonly page: FailedPage; readonly turnTo: (index: number) => void }): JSX.Element {
+  const { failed, index, newer, count } = page;
+  const last = newer + failed.length;
+  return (
+    <div class="actions">
+      <button type="button" class="small" disabled={index === 0} onClick={() => turnTo(index - 1)}>
+        Newer
+      </button>
+      <span class="muted">
+        {newer + 1} to {last} of {count}
+      </span>
+      <button type="button" class="small" disabled={last === count} onClick={() => turnTo(index + 1)}>
+        Older
+      </button>
     </div>
   );
 }
@@ -102,7 +154,14 @@ function AllFailuresActions({ item }: { readonly item: QueueItem }): JSX.Element
   );
 }
 
-function FailureRow({ failure, queue }: { readonly failure: FailedItem; readonly queue: string }): JSX.Element {
+interface FailureProps {
+  readonly failure: FailedItem;
+  readonly queue: string;
+  /** Called after a retry or a discard. */
+  readonly done: () => void;
+}
+
+function FailureRow({ failure, queue, done }: FailureProps): JSX.Element {
   const { item, attempts, sinceMs, path } = failure;
   const details = <Preview of={[failure]} count={1} />;
   return (
@@ -128,6 +187,7 @@ function FailureRow({ failure, queue }: { readonly failure: FailedItem; readonly
             change={{ do: "retry-failed-item", path: queue, item }}
             details={details}
             outcome={`Moved the item back into ${queue}.`}
+            done={done}
           >
             Retry…
           </ChangeButton>
@@ -138,6 +198,7 @@ function FailureRow({ failure, queue }: { readonly failure: FailedItem; readonly
             change={{ do: "discard-failed-item", path: queue, item }}
             details={details}
             outcome={`Discarded the item from ${queue}.`}
+            done={done}
             isDestructive
           >
             Discard…

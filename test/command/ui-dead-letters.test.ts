@@ -1,0 +1,89 @@
+import { type Client, connect } from "@quorate/core";
+import { Shards } from "@quorate/shards";
+import { Queue } from "@quorate/sync";
+import type { Page } from "playwright-core";
+import { describe, expect, inject, test } from "vitest";
+import { eventually } from "../support/eventually.ts";
+import { hasChromium, type InspectorPage, useInspector } from "./support/page.ts";
+
+describe.skipIf(!hasChromium)("dead letters and shard owners in quorate ui", () => {
+  let client: Client;
+  let path: string;
+  let queue: Queue<string>;
+  let ui: InspectorPage;
+  let page: Page;
+
+  const order = (number: number): string => `order-${String(number).padStart(3, "0")}`;
+  const filter = (text: string): Promise<void> => page.getByRole("searchbox").fill(text);
+  const press = (name: string): Promise<void> => page.locator("#queue").getByRole("button", { name }).click();
+  const expectOrders = (...numbers: number[]): Promise<unknown> =>
+    eventually(async () =>
+      expect(await page.locator("#queue .failure code").allInnerTexts()).toEqual(numbers.map((n) => `"${order(n)}"`)),
+    );
+  const downFrom = (first: number, length: number): number[] => Array.from({ length }, (_, index) => first - index);
+
+  useInspector(async (scene) => {
+    ({ client, path } = scene);
+    queue = new Queue<string>(client, `${path}/orders`);
+    await queue.putMany(downFrom(150, 150).toReversed().map(order));
+    for (let number = 1; number <= 150; number++) await (await queue.take()).deadLetter({ reason: `card ${number}.` });
+    ui = await scene.open(["--allow-changes", "--path", path], { viewport: { width: 1280, height: 800 } });
+    ({ page } = ui);
+  });
+
+  test("Older and Newer page through all dead letters, 100 at a time", async () => {
+    await press("Show 95 more");
+    await press("Older");
+    await expectOrders(...downFrom(50, 50));
+    await page.getByText("101 to 150 of 150").waitFor();
+    await press("Newer");
+    await expectOrders(...downFrom(150, 100));
+  });
+
+  test("the filter lists only the matching dead letters, and offers no action on the hidden ones", async () => {
+    await filter("order-120");
+    await expectOrders(120);
+    expect(await page.locator("#queue button").allInnerTexts()).toEqual(["Retry…", "Discard…"]);
+  });
+
+  test("the filter finds a dead letter older than the newest 100 by its payload, and Retry moves it back", async () => {
+    await filter("ORDER-011");
+    await expectOrders(11);
+    await page.locator(".failure").getByText("card 11.").waitFor();
+    await ui.confirm("Retry…", "Retry");
+    await expectOrders();
+    await client.sync(path, { quorum: true });
+    expect(await queue.stats()).toMatchObject({ ready: 1, failed: 149 });
+  });
+
+  test("the filter finds a dead letter older than the newest 100 by its job id, and Discard deletes it", async () => {
+    const [oldest] = await queue.failed.list();
+    await filter(oldest?.jobId ?? "");
+    await expectOrders(1);
+    await ui.confirm("Discard…", "Discard");
+    await expectOrders();
+    await client.sync(path, { quorum: true });
+    expect((await queue.failed.list())[0]?.reason).toBe("card 2.");
+  });
+
+  test("lists each shard under one session if two members have the same id", async () => {
+    await using other = await connect(inject("zookeeper").connectString);
+    const stop = new AbortController();
+    const runs = [client, other].map((member) =>
+      new Shards(member, `${path}/shards`, { count: 12, id: "worker" }).run(
+        ({ signal }) => new Promise((resolve) => signal.addEventListener("abort", () => resolve())),
+        { signal: stop.signal },
+      ),
+    );
+    try {
+      // Only the newest member with an id gets shards.
+      await filter("worker");
+      await eventually(async () =>
+        expect(await page.locator(".shards .age").allInnerTexts()).toEqual(["0 shards", "12 shards"]),
+      );
+    } finally {
+      stop.abort();
+      await Promise.all(runs);
+    }
+  });
+});
