@@ -71,7 +71,7 @@ describe.skipIf(!hasChromium)("dead letters and shard owners in quorate ui", () 
     const stop = new AbortController();
     const runs = [client, other].map((member) =>
       new Shards(member, `${path}/shards`, { count: 12, id: "worker" }).run(
-        ({ signal }) => new Promise((resolve) => signal.addEventListener("abort", () => resolve())),
+        ({ signal }) => new Promise<void>((resolve) => signal.addEventListener("abort", () => resolve())),
         { signal: stop.signal },
       ),
     );

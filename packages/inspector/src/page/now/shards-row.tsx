@@ -10,15 +10,15 @@ const maxCells = 64;
 export function ShardsRow({ item }: { readonly item: ShardsItem }): JSX.Element {
   const { count, owners, members } = item;
   const shards = Array.from({ length: count }, (_, shard) => shard);
-  const byOwner = Map.groupBy(shards, (shard) => owners[shard]?.id);
+  const byOwner = Map.groupBy(shards, (shard) => owners[shard] && keyOf(owners[shard]));
   const without = byOwner.get(undefined) ?? [];
-  const known = new Set(members.map(({ id }) => id));
+  const known = new Set(members.map(keyOf));
   // An owner that is leaving may no longer be a member.
-  const leaving = Object.values(owners).filter(({ id }) => !known.has(id) && known.add(id));
+  const leaving = Object.values(owners).filter((owner) => !known.has(keyOf(owner)) && known.add(keyOf(owner)));
   return (
     <ul class="shards">
       {[...members, ...leaving].map((member) => (
-        <Owner key={member.path} member={member} shards={byOwner.get(member.id) ?? []} isLarge={count > maxCells} />
+        <Owner key={member.path} member={member} shards={byOwner.get(keyOf(member)) ?? []} isLarge={count > maxCells} />
       ))}
       {without.length > 0 && (
         <li>
@@ -28,6 +28,11 @@ export function ShardsRow({ item }: { readonly item: ShardsItem }): JSX.Element 
       )}
     </ul>
   );
+}
+
+/** A restarted member has the id of its predecessor, whose session may not have expired yet. */
+function keyOf({ session, id }: Participant): string {
+  return `${session} ${id}`;
 }
 
 interface OwnerProps {
