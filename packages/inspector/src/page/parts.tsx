@@ -1,10 +1,10 @@
-import { useSignal } from "@preact/signals";
 import type { ComponentChildren, JSX } from "preact";
 import type { Participant } from "../view.ts";
 import { now, wallClock } from "./clock.ts";
 import { escapeLine } from "./escape.ts";
 import { duration, splitName, timeOf } from "./format.ts";
 import { linkTo, type Parameter, search } from "./route.ts";
+import { useExpansion } from "./saved-view.ts";
 
 /** The time elapsed since `since`. */
 export function Age({ since }: { readonly since: number }): JSX.Element {
@@ -103,6 +103,8 @@ interface FoldProps<One> {
   readonly first?: number;
   /** The CSS class of the list. */
   readonly as?: "rows" | "instances" | "holders" | "failures" | "problem-rows";
+  /** Distinguishes lists of the same class in one row, or outside the rows. */
+  readonly name?: string;
   /** The number of further elements that are missing from `all`. */
   readonly unlisted?: number;
   /** Selects the elements that are shown even beyond the first ones. */
@@ -115,10 +117,11 @@ export function Fold<One>({
   row,
   first = firstShown,
   as = "rows",
+  name = "",
   unlisted = 0,
   isPinned,
 }: FoldProps<One>): JSX.Element {
-  const limit = useSignal(first);
+  const limit = useExpansion(`${as} ${name}`, first);
   const shown = all.filter((one, index) => index < limit.value || isPinned?.(one, index) === true);
   const rest = all.length - shown.length;
   return (

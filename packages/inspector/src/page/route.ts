@@ -84,10 +84,15 @@ export function linkToView(view: View): string {
   return isShared ? `${linkTo(view)}?${new URLSearchParams({ q })}` : linkTo(view);
 }
 
+/** False between a navigation and its `hashchange` event, while the page still shows the previous history entry. */
+export function isRouteCurrent(): boolean {
+  const { view, path } = current();
+  return view === route.value.view && path === route.value.path && `${currentQuery()}` === `${query.value}`;
+}
+
 addEventListener("hashchange", () => {
   batch(() => {
     route.value = current();
     query.value = currentQuery();
   });
-  scrollTo(0, 0);
 });

@@ -1,6 +1,5 @@
-import { type ReadonlySignal, useSignal } from "@preact/signals";
 import type { JSX } from "preact";
-import { useLayoutEffect, useRef } from "preact/hooks";
+import { useRef } from "preact/hooks";
 import type { TreePage, ZnodeView } from "../view.ts";
 import { beat } from "./clock.ts";
 import { counted, formatBytes } from "./format.ts";
@@ -8,6 +7,7 @@ import { prettyPrint } from "./json-text.ts";
 import { type Loaded, useLoaded } from "./loaded.ts";
 import { PathLink, SearchField, Time } from "./parts.tsx";
 import { linkTo, route, search } from "./route.ts";
+import { useExpansion } from "./saved-view.ts";
 import { hasCode, isOutcomeUnknown, server } from "./server.ts";
 import { root } from "./state.ts";
 
@@ -108,47 +108,17 @@ async function loadPages(path: string, count: number, signal: AbortSignal): Prom
   return pages;
 }
 
-/** How the user left a list of children or of search results. It is kept in the entry of the browser's history, for Back. */
-interface ListState {
-  readonly pages: number;
-  readonly scrollY: number;
-  /** The target of the link that the user followed. */
-  readonly href: string | undefined;
-}
-
-const savedList = (): ListState | null => history.state as ListState | null;
-
-/** Restores the position and the focus when a list has loaded after Back, and saves them for the next time. */
-function useSavedPosition(isLoaded: boolean, pages?: ReadonlySignal<number>): void {
-  useLayoutEffect(() => {
-    if (!isLoaded) return undefined;
-    const left = savedList();
-    if (left !== null) {
-      scrollTo(0, left.scrollY);
-      [...document.links].find(({ href }) => href === left.href)?.focus({ preventScroll: true });
-    }
-    // A click, also by the Enter key, precedes the navigation, after which the entry can no longer be changed.
-    const save = ({ target }: Event): void => {
-      const href = (target as Element).closest("a")?.href;
-      history.replaceState({ pages: pages?.value ?? 1, scrollY, href } satisfies ListState, "");
-    };
-    addEventListener("click", save);
-    return () => removeEventListener("click", save);
-  }, [isLoaded]);
-}
-
 function Children({ path }: { readonly path: string }): JSX.Element {
-  const count = useSignal(savedList()?.pages ?? 1);
+  const count = useExpansion<number>("children", 1);
   const { value, failure } = useRefreshed(`${path} ${count.value}`, (signal) => loadPages(path, count.value, signal));
   const pages = value.value ?? [];
   const children = pages.flatMap((page) => page.children);
-  useSavedPosition(pages.length > 0, count);
   return (
-    <section aria-labelledby="children-title">
+    <section aria-labelledby="children-title" aria-busy={pages.length === 0 && failure.value === undefined}>
       <h2 id="children-title">Children</h2>
       {failure.value !== undefined && <p class="trouble pinned">{failure.value}</p>}
       {pages.length > 0 && children.length === 0 && <p class="muted">No children.</p>}
-      <ul class="rows children paged">
+      <ul class="rows children">
         {children.map(({ name, children: below, bytes }) => (
           <li key={name}>
             <a class="path" href={linkTo("tree", `${path === "/" ? "" : path}/${name}`)}>
@@ -176,7 +146,7 @@ interface ZnodeProps {
 
 function Znode({ znode, failure }: ZnodeProps): JSX.Element {
   return (
-    <section class="znode" aria-labelledby="znode-title">
+    <section class="znode" aria-labelledby="znode-title" aria-busy={znode === undefined && failure === undefined}>
       <h2 id="znode-title">Data</h2>
       {failure !== undefined && <p class="trouble">{failure}</p>}
       {znode !== undefined && (
@@ -249,9 +219,12 @@ function Facts({ znode }: { readonly znode: ZnodeView }): JSX.Element {
 function Found({ text }: { readonly text: string }): JSX.Element {
   const { value, failure } = useRefreshed(text, async () => ({ text, ...(await server.search(text)) }));
   const result = value.value;
-  useSavedPosition(result !== undefined);
   return (
-    <section aria-labelledby="found-title" aria-live="polite">
+    <section
+      aria-labelledby="found-title"
+      aria-live="polite"
+      aria-busy={result?.text !== text && failure.value === undefined}
+    >
       <h2 id="found-title">Results</h2>
       {failure.value !== undefined && <p class="trouble pinned">{failure.value}</p>}
       {result?.paths.length === 0 && <p class="muted">No znode matches “{result.text}”.</p>}

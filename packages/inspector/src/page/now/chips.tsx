@@ -1,8 +1,10 @@
-import { useSignal } from "@preact/signals";
 import type { JSX } from "preact";
+import { useExpansion } from "../saved-view.ts";
 import { shownAmong } from "./filter.ts";
 
 interface ChipsProps<One> {
+  /** Distinguishes the lists of one row. */
+  readonly name: string;
   readonly all: readonly One[];
   readonly chip: (one: One, index: number) => JSX.Element;
   readonly first?: number;
@@ -11,8 +13,8 @@ interface ChipsProps<One> {
 }
 
 /** The first elements of a row and those that match the filter, and a button for the others. */
-export function Chips<One>({ all, chip, first = 6, unlisted = 0 }: ChipsProps<One>): JSX.Element {
-  const isExpanded = useSignal(false);
+export function Chips<One>({ name, all, chip, first = 6, unlisted = 0 }: ChipsProps<One>): JSX.Element {
+  const isExpanded = useExpansion<boolean>(name, false);
   const shown = isExpanded.value ? all : all.filter(shownAmong(all, first));
   const rest = `and ${all.length - shown.length + unlisted} more`;
   return (

@@ -49,6 +49,7 @@ function Group({ title, problems: all }: ProblemGroup): JSX.Element {
       </div>
       <div>
         <Fold
+          name={title}
           as="problem-rows"
           first={shownInGroup}
           all={all}

@@ -1,9 +1,10 @@
-import { computed, useSignal } from "@preact/signals";
+import { computed } from "@preact/signals";
 import type { JSX } from "preact";
 import type { Item, Participant } from "../../view.ts";
 import { counted, inOrder } from "../format.ts";
 import { Fold, Name } from "../parts.tsx";
 import { linkTo } from "../route.ts";
+import { useExpansion } from "../saved-view.ts";
 import { inspector, kinds, presentOf } from "../state.ts";
 import { Chips } from "./chips.tsx";
 import { isFiltered, isHiddenAsHealthy, matches } from "./filter.ts";
@@ -35,7 +36,7 @@ const sessions = computed(() => {
 
 /** Lists each session with everything that it holds or waits for. */
 export function Sessions(): JSX.Element | null {
-  const isOpen = useSignal(false);
+  const isOpen = useExpansion<boolean>("sessions", false);
   const count = sessions.value.length;
   if (count === 0) return null;
   return (
@@ -56,7 +57,11 @@ function SessionList(): JSX.Element {
   const others = isFiltered.value ? 0 : (inspector.value?.sessions ?? 0) - all.length;
   return (
     <>
-      <Fold all={all} row={(own) => <SessionRow key={own[0]?.participant.session} roles={matchesFirst(own)} />} />
+      <Fold
+        name="sessions"
+        all={all}
+        row={(own) => <SessionRow key={own[0]?.participant.session} roles={matchesFirst(own)} />}
+      />
       {others > 0 && <p class="muted">Not listed: {counted(others, "other session")} with ephemeral znodes.</p>}
     </>
   );
@@ -82,6 +87,7 @@ function SessionRow({ roles }: { readonly roles: readonly SessionRole[] }): JSX.
       </h3>
       <div class="picture">
         <Chips
+          name={`session ${roles[0]?.participant.session}`}
           all={roles}
           first={maxInRow}
           chip={({ item, participant, as }) => (

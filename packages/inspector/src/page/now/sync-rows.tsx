@@ -72,7 +72,7 @@ function Names({ label, of, more = 0 }: NamesProps): JSX.Element {
   return (
     <span class="line wide">
       <span class="muted">{label}</span>
-      <Chips all={of} chip={chip} unlisted={more} />
+      <Chips name={label} all={of} chip={chip} unlisted={more} />
     </span>
   );
 }
