@@ -40,7 +40,8 @@ describe.skipIf(!hasChromium)("navigation in quorate ui", () => {
   /** Scrolls in steps, so that the browser renders each row on the way, as it does for a user. */
   async function wheelTo(link: Locator): Promise<void> {
     await link.waitFor();
-    while ((await topOf(link)) > 700) {
+    await nextFrames();
+    while ((await topOf(link)) > 770) {
       await page.evaluate("void (window.scrolled = new Promise((resolve) => (onscrollend = resolve)))");
       await page.mouse.wheel(0, 500);
       await page.evaluate("scrolled.then(() => {})");
@@ -51,7 +52,8 @@ describe.skipIf(!hasChromium)("navigation in quorate ui", () => {
   async function shiftAfterBack(link: Locator, meanwhile?: () => Promise<unknown>): Promise<number> {
     await wheelTo(link);
     const top = await topOf(link);
-    await link.click();
+    // Unlike `link.click()`, this never scrolls.
+    await page.mouse.click(((await link.boundingBox())?.x ?? 0) + 8, top + 8);
     await page.getByRole("region", { name: "Children" }).waitFor();
     await meanwhile?.();
     await page.goBack();
@@ -71,11 +73,16 @@ describe.skipIf(!hasChromium)("navigation in quorate ui", () => {
     await page.locator("#group li", { hasText: "/groups/b" }).getByRole("button", { name: "and 2 more" }).click();
     await page.locator(".sessions summary").click();
     await page.evaluate("scrollTo(0, 0)");
-    await nextFrames();
     const member = page.locator("#group").getByRole("link", { name: "b107" });
-    const addRow = (): Promise<unknown> => new Mutex(client, "/locks/added").acquire();
+    const addRow = async (): Promise<void> => {
+      await new Mutex(client, "/locks/added").acquire();
+      await ui.open("Now");
+      await page.getByRole("heading", { name: "Locks 71" }).waitFor();
+      await page.goBack();
+      await page.getByRole("region", { name: "Children" }).waitFor();
+    };
     expect(await shiftAfterBack(member, addRow)).toBeLessThan(1);
-    await page.locator("#lock .rows > li").nth(70).waitFor();
+    expect(await page.locator("#lock .rows > li").count()).toBe(71);
     expect(await page.locator("#group button").allTextContents()).toEqual(["and 2 more"]);
     expect(await page.locator(".sessions[open]").count()).toBe(1);
   });

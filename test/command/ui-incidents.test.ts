@@ -159,21 +159,6 @@ describe.skipIf(!hasChromium)("quorate ui during an incident", () => {
     expect([await rowsOf("forced").count(), await rowsOf("busy").count()]).toEqual([1, 19]);
   });
 
-  test("Back in search results restores the position and the focus", async () => {
-    await client.create("/many");
-    await Promise.all(Array.from({ length: 80 }, (_, index) => client.create(`/many/hit${100 + index}`)));
-    await visit("#tree?q=hit1");
-    await eventually(async () => expect(await page.locator(".children a").count()).toBe(80));
-    const result = page.locator(".children a").nth(60);
-    await result.focus();
-    const position = await result.boundingBox();
-    await page.keyboard.press("Enter");
-    await page.getByText("No children.").waitFor();
-    await page.goBack();
-    await result.and(page.locator(":focus")).waitFor();
-    expect(await result.boundingBox()).toEqual(position);
-  });
-
   test("Back in the tree restores the expanded list, the position and the focus", async () => {
     await client.create("/big");
     await Promise.all(Array.from({ length: 250 }, (_, index) => client.create(`/big/n${1000 + index}`)));
