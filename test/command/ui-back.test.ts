@@ -1,6 +1,7 @@
 import { type Client, connect } from "@quorate/core";
 import { Group } from "@quorate/liveness";
 import { Mutex } from "@quorate/lock";
+import { Queue } from "@quorate/sync";
 import { EmbeddedServer } from "@quorate/testing";
 import type { Locator, Page } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -105,5 +106,21 @@ describe.skipIf(!hasChromium)("navigation in quorate ui", () => {
     await page.locator("#group").getByRole("link", { name: "/groups/a" }).press("Enter");
     await page.getByRole("region", { name: "Children" }).waitFor();
     expect(await page.evaluate("getComputedStyle(document.querySelector('main')).outlineStyle")).toBe("none");
+  });
+
+  test('Back to "Now" restores the page of dead letters', async () => {
+    const queue = new Queue(client, "/mail", { codec: "bytes" });
+    for (const n of numbers(101)) {
+      await queue.put(Buffer.from("mail"));
+      await (await queue.take()).deadLetter({ reason: `reason ${n}` });
+    }
+    await visit("#now");
+    const row = page.locator("#queue");
+    await row.getByText("reason 200").waitFor();
+    await row.getByRole("button", { name: /older/i }).click();
+    await row.getByText("reason 100").waitFor();
+    await page.evaluate("scrollTo(0, 0)");
+    expect(await shiftAfterBack(row.getByRole("link", { name: "/mail", exact: true }))).toBeLessThan(1);
+    expect(await row.getByText("reason 100").count()).toBe(1);
   });
 });

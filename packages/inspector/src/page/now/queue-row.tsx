@@ -8,6 +8,7 @@ import { counted, formatBytes } from "../format.ts";
 import { useLoaded } from "../loaded.ts";
 import { Age, Fold, ParticipantChip } from "../parts.tsx";
 import { linkTo } from "../route.ts";
+import { useExpansion } from "../saved-view.ts";
 import { server } from "../server.ts";
 import { allowChanges } from "../state.ts";
 import { isWantedJob, jobPathsIn, matches, shownAmong, wanted } from "./filter.ts";
@@ -68,7 +69,7 @@ export function QueueRow({ item }: { readonly item: QueueItem }): JSX.Element {
 function DeadLetters({ item, text }: { readonly item: QueueItem; readonly text: string }): JSX.Element {
   const { path, failedCount } = item;
   const top = useRef<HTMLDivElement>(null);
-  const index = useSignal(0);
+  const index = useExpansion<number>("page", 0);
   const changes = useSignal(0);
   // The updates contain only the newest dead letters. The page loads the others at each beat, and after its own changes.
   const needsServer = failedCount > item.failed.length && (text !== "" || index.value > 0);
@@ -83,7 +84,11 @@ function DeadLetters({ item, text }: { readonly item: QueueItem; readonly text: 
     top.current?.scrollIntoView({ block: "start" });
   };
   return (
-    <div ref={top} class="dead-letters">
+    <div
+      ref={top}
+      class="dead-letters"
+      aria-busy={needsServer && loaded.value.value === undefined && loaded.failure.value === undefined}
+    >
       {/* These actions would also apply to the dead letters that the filter hides. */}
       {(page.count === failedCount || matches(path)) && <AllFailuresActions item={item} />}
       {page.count < failedCount && !matches(path) && (
