@@ -117,10 +117,18 @@ describe.skipIf(!hasChromium)("navigation in quorate ui", () => {
     await visit("#now");
     const row = page.locator("#queue");
     await row.getByText("reason 200").waitFor();
+    await row.getByRole("button", { name: "Show 95 more" }).click();
     await row.getByRole("button", { name: /older/i }).click();
     await row.getByText("reason 100").waitFor();
     await page.evaluate("scrollTo(0, 0)");
     expect(await shiftAfterBack(row.getByRole("link", { name: "/mail", exact: true }))).toBeLessThan(1);
     expect(await row.getByText("reason 100").count()).toBe(1);
+  });
+
+  test("a reload ignores a history entry that an earlier release has written", async () => {
+    await visit("#tree/many");
+    await page.evaluate("history.replaceState({ pages: 1, scrollY: 0 }, '')");
+    await page.reload();
+    await page.getByRole("link", { name: "hit100" }).waitFor();
   });
 });

@@ -32,6 +32,9 @@ describe.skipIf(!hasChromium)("dead letters and shard owners in quorate ui", () 
   });
 
   test("Older and Newer page through all dead letters, 100 at a time", async () => {
+    await expectOrders(...downFrom(150, 5));
+    // Older would skip the rows that are not shown yet.
+    expect(await page.getByRole("button", { name: "Older" }).count()).toBe(0);
     await press("Show 95 more");
     await press("Older");
     await expectOrders(...downFrom(50, 50));
@@ -64,6 +67,21 @@ describe.skipIf(!hasChromium)("dead letters and shard owners in quorate ui", () 
     await expectOrders();
     await client.sync(path, { quorum: true });
     expect((await queue.failed.list())[0]?.reason).toBe("card 2.");
+  });
+
+  test("a new dead letter does not turn the page after the last page was emptied", async () => {
+    await filter("");
+    await press("Show 95 more");
+    await press("Older");
+    await page.getByText(/^101 to/).waitFor();
+    const all = await queue.failed.list();
+    await Promise.all(all.slice(0, -100).map(({ id }) => queue.failed.delete(id)));
+    await expectOrders(...downFrom(150, 100));
+    // An earlier test has moved this item back into the queue.
+    await (await queue.take()).deadLetter();
+    await page.getByText("1 to 100 of 101").waitFor();
+    await page.locator("#queue [aria-busy=false]").waitFor();
+    await expectOrders(11, ...downFrom(150, 99));
   });
 
   test("lists each shard under one session if two members have the same id", async () => {

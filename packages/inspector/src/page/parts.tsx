@@ -109,6 +109,8 @@ interface FoldProps<One> {
   readonly unlisted?: number;
   /** Selects the elements that are shown even beyond the first ones. */
   readonly isPinned?: (one: One, index: number) => boolean;
+  /** Follows the list once all its elements are shown. */
+  readonly footer?: JSX.Element | false;
 }
 
 /** The first rows of a list, and a button for more. */
@@ -120,6 +122,7 @@ export function Fold<One>({
   name = "",
   unlisted = 0,
   isPinned,
+  footer,
 }: FoldProps<One>): JSX.Element {
   const limit = useExpansion(`${as} ${name}`, first);
   const shown = all.filter((one, index) => index < limit.value || isPinned?.(one, index) === true);
@@ -133,6 +136,7 @@ export function Fold<One>({
         </button>
       )}
       {rest <= 0 && unlisted > 0 && <p class="muted">and {unlisted} more</p>}
+      {rest <= 0 && footer}
     </>
   );
 }

@@ -11,7 +11,7 @@ interface SavedView {
   readonly expansions: Readonly<Record<string, unknown>>;
 }
 
-const savedView = (): SavedView | null => history.state as SavedView | null;
+const savedView = (): SavedView | null => (history.state as { view?: SavedView } | null)?.view ?? null;
 
 const expansions = new Map<string, Signal<unknown>>();
 
@@ -57,7 +57,7 @@ function save(focused: Element | null): void {
     link: link && { href: link.href, top: topOf(link) },
     expansions: Object.fromEntries([...expansions].map(([key, { value }]) => [key, value])),
   };
-  history.replaceState(view, "");
+  history.replaceState({ view }, "");
 }
 
 function arrive(): void {

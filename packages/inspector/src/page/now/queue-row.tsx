@@ -1,6 +1,6 @@
 import { useSignal } from "@preact/signals";
 import type { JSX } from "preact";
-import { useRef } from "preact/hooks";
+import { useLayoutEffect, useRef } from "preact/hooks";
 import type { FailedItem, FailedPage, QueueItem } from "../../view.ts";
 import { ChangeButton } from "../changes.tsx";
 import { beat } from "../clock.ts";
@@ -79,19 +79,21 @@ function DeadLetters({ item, text }: { readonly item: QueueItem; readonly text: 
   const listed = item.failed.filter(matches);
   const newest = { failed: listed, index: 0, newer: 0, count: text === "" ? failedCount : listed.length };
   const page = (needsServer ? loaded.value.value : undefined) ?? newest;
+  const isLoading = needsServer && loaded.value.value === undefined;
+  const lastIndex = Math.max(0, Math.ceil(page.count / item.failed.length) - 1);
+  // Otherwise the next dead letter would bring an emptied page back.
+  useLayoutEffect(() => {
+    if (!isLoading && index.value > lastIndex) index.value = lastIndex;
+  });
   const turnTo = (next: number): void => {
     index.value = next;
     top.current?.scrollIntoView({ block: "start" });
   };
   return (
-    <div
-      ref={top}
-      class="dead-letters"
-      aria-busy={needsServer && loaded.value.value === undefined && loaded.failure.value === undefined}
-    >
+    <div ref={top} class="dead-letters" aria-busy={isLoading && loaded.failure.value === undefined}>
       {/* These actions would also apply to the dead letters that the filter hides. */}
       {(page.count === failedCount || matches(path)) && <AllFailuresActions item={item} />}
-      {page.count < failedCount && !matches(path) && (
+      {!isLoading && page.count < failedCount && !matches(path) && (
         <p class="muted">
           The filter matches {page.count} of {counted(failedCount, "dead letter")}.
         </p>
@@ -102,8 +104,8 @@ function DeadLetters({ item, text }: { readonly item: QueueItem; readonly text: 
         row={(one) => <FailureRow key={one.item} failure={one} queue={path} done={() => changes.value++} />}
         first={shownFailures}
         as="failures"
+        footer={page.count > page.failed.length && <Pager page={page} turnTo={turnTo} />}
       />
-      {page.count > page.failed.length && <Pager page={page} turnTo={turnTo} />}
     </div>
   );
 }
