@@ -1,3 +1,9 @@
+# A server is ready when it is the leader or a follower. `ruok` succeeds even without a quorum, so as a readiness probe
+# it would let Kubernetes stop the next server too early. `ruok` does suit the liveness probe, because restarting a
+# server would not restore a lost quorum.
+#
+# The disruption budget lets node drains evict only one server at a time. The servers are spread evenly over the nodes,
+# so you need three nodes to survive the loss of any one.
 # Each server has a Service, whose address outlives the pod. A pod's own name would resolve to its old address for up to
 # a minute after a restart. The servers must reach each other before they are ready.
 apiVersion: v1

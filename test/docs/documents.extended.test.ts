@@ -54,7 +54,7 @@ test("every external link uses https and an expected host", () => {
   expect(odd).toEqual([]);
 });
 
-test("every error code has a heading in the error reference", () => {
+test("the error reference names every error code", () => {
   const paths = execFileSync("git", ["ls-files", "packages/*/src/*.ts"], { encoding: "utf8" })
     .split("\n")
     .filter(Boolean);
@@ -63,14 +63,14 @@ test("every error code has a heading in the error reference", () => {
     [...text.matchAll(/readonly code = "([A-Z_]+)"/g)].map(([, code = ""]) => code),
   );
   expect(own).toContain("LEASE_LOST");
-  const codes = new Set([...own, ...Object.keys(ErrorCode)].map((code) => code.toLowerCase()));
-  const described = anchors(readFileSync("docs/reference/errors.md", "utf8"));
-  expect([...codes].filter((code) => !described.includes(code))).toEqual([]);
+  const codes = new Set([...own, ...Object.keys(ErrorCode)]);
+  const described = readFileSync("docs/reference/errors.md", "utf8");
+  expect([...codes].filter((code) => !described.includes(`\`${code}\``))).toEqual([]);
 });
 
-test("every shipped alert has a heading in the troubleshooting page, and no other alert has one", () => {
-  const shipped = readFileSync("packages/otel/monitoring/alerts.yaml", "utf8").match(/(?<=- alert: )\w+/g);
-  const described = readFileSync("docs/operating/troubleshooting.md", "utf8").match(/(?<=^### `)Quorate\w+/gm);
+test("every shipped alert has a row in the troubleshooting page, and no other alert has one", () => {
+  const shipped = readFileSync("packages/otel/monitoring/alerts.yaml", "utf8").match(/(?<=^ +- alert: )\w+/gm);
+  const described = readFileSync("docs/operating/troubleshooting.md", "utf8").match(/(?<=^\| `)Quorate\w+/gm);
   expect(shipped).toContain("QuorateNoLeader");
   expect(new Set(described)).toEqual(new Set(shipped));
 });
@@ -114,10 +114,10 @@ test("Getting started quotes examples/exclusive-job in full", () => {
   expect(readFileSync("docs/getting-started.md", "utf8")).toContain(example);
 });
 
-test("the manual's index starts with a guide of eleven pages, with Getting started", () => {
+test("the manual's index starts with a guide of twelve pages, with Getting started", () => {
   const [guide] = sections();
   expect(guide?.title).toBe("Guide");
-  expect(["docs/getting-started.md", ...(guide?.paths ?? [])]).toHaveLength(11);
+  expect(["docs/getting-started.md", ...(guide?.paths ?? [])]).toHaveLength(12);
 });
 
 test("sections() returns the links in list items, and ignores those in prose", () => {

@@ -7,8 +7,8 @@ import { needs } from "../support/by-driver/needs.ts";
 
 const root = new URL("../../", import.meta.url);
 
-test("docs/reference/drivers.md lists the capabilities that the drivers declare", () => {
-  const page = readFileSync(new URL("docs/reference/drivers.md", root), "utf8");
+test("docs/reference/support.md lists the capabilities that the drivers declare", () => {
+  const page = readFileSync(new URL("docs/reference/support.md", root), "utf8");
   const table = page.slice(page.indexOf("<!-- capabilities -->"), page.indexOf("<!-- /capabilities -->"));
   const shown = [...table.matchAll(/^\| `([a-z0-9-]+)` +\| (yes|no) +\| (yes|no) +\|$/gm)].map(([, ...row]) => row);
   const word = (can: boolean): string => (can ? "yes" : "no");

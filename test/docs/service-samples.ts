@@ -17,7 +17,7 @@ function underPm2(service: CodeBlock): CodeBlock {
 const blocks = {
   service: codeBlock("docs/operating/service.md#with-jobs-probes-and-metrics"),
   PM2: underPm2(codeBlock("docs/operating/service.md#with-jobs-probes-and-metrics")),
-  NestJS: codeBlock("docs/operating/frameworks.md#nestjs"),
+  NestJS: codeBlock("docs/operating/nestjs.md#nestjs"),
   Fastify: codeBlock("docs/operating/frameworks.md#fastify"),
   Express: expressSample,
 };

@@ -44,7 +44,7 @@ beforeAll(async () => {
   };
   // The `engines` of TypeORM 1 exclude some Node.js versions that Quorate supports.
   consumer = await Consumer.install(dependencies, { npm_config_engine_strict: "false" });
-  const { code } = codeBlock("docs/operating/frameworks.md#database-transactions");
+  const { code } = codeBlock("docs/operating/nestjs.md#database-transactions");
   await consumer.write("sample.ts", code);
   await consumer.write("swapped.ts", code.replace(/( +@WithLock\(.*\n)( +@Transactional\(.*\n)/, "$2$1"));
   await consumer.write("deposits.mjs", await readFile(new URL("nestjs/deposits.mjs", import.meta.url), "utf8"));

@@ -95,7 +95,7 @@ const recipes: Record<string, (client: Client) => Promise<Record<string, object>
   },
 };
 
-/** The list in "After a freeze" of docs/concepts/sessions.md. */
+/** The list in "After a freeze" of packages/core/src/session/README.md. */
 const mayGiveUp =
   /^(client\.state|session\.(connected|validUntil)|lease\.validUntil|recipe\.(isLeader|owned)|node\.(state|isPresent))$/;
 

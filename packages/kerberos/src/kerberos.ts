@@ -20,6 +20,14 @@ const wrongClient =
  * With a keytab, a reconnect after half of a ticket's life first contacts the KDC. A KDC that rejects the connection
  * causes no delay, but one that does not respond can outlast the session timeout. Open connections are not affected.
  *
+ * - The KDC is down, or does not know a server's principal: the client warns and retries, unless the cache has a valid
+ *   ticket for that server.
+ * - The KDC does not respond: attempts time out with `no Kerberos credentials within … ms`, and the client retries.
+ * - The server rejects the ticket, or has no SASL: the client closes with `AUTH_FAILED`, unless another server resumes
+ *   its session. Check `service`, `host`, the clocks and the server's log.
+ * - A `sasl` password is sent to a Kerberos server: `AUTH_FAILED`: the server `expects Kerberos instead of a password`,
+ *   or runs in FIPS mode.
+ *
  * @throws InvalidArgumentError; UnsupportedError if the npm package `kerberos` cannot be loaded
  */
 export function kerberos(options: KerberosOptions = {}): Auth {

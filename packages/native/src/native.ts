@@ -10,6 +10,20 @@ import { NativeConnection } from "./connection/native-connection.ts";
  * a peer dependency that is compiled on installation. The default driver of `@quorate/core` supports more features (see
  * `capabilities`) and needs no native code.
  *
+ * With the native driver, an unused watch stays on the server until it fires or the session ends. For example, a view
+ * leaves such a watch if a child is deleted before the view has first read it. Also, `client.serverVersion` can be
+ * `"3.5"` on any later server.
+ *
+ * On servers with `enableEagerACLCheck`, a forbidden write can break the native driver's connection. Pending writes
+ * then reject with `CONNECTION_LOSS`.
+ *
+ * The C client's request ids (xids) wrap after about 2.5 billion requests of a process. That costs up to three
+ * reconnects, which keep the session. Pending writes then reject with `CONNECTION_LOSS`.
+ *
+ * The C client connects through a relay on 127.0.0.1, which accepts only the connection that presents a random token.
+ * The relay validates every frame, so a malformed response cannot crash the process. Failover, heartbeats and
+ * deadlines work as in the default driver.
+ *
  * @throws UnsupportedError in a worker thread, where the C client would crash the process; or if the package
  *   `zookeeper` is not installed
  */

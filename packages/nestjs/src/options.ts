@@ -25,6 +25,9 @@ export interface QuorateModuleOptions extends ConnectOptions {
    *
    * The time in the application's own hooks does not count. But during shutdown no call waits longer for a lock than
    * this timeout or 1 s, whichever is more.
+   *
+   * After the HTTP server has closed, a `@WithLock()` call that is still waiting for its lock gets at most 1 s more,
+   * and then rejects with AbortedError. That limit does not apply to a call made by a running locked method.
    */
   readonly shutdownTimeoutMs?: number | undefined;
   /** Default: Nest's `Logger`, with the context `Quorate`. `false` logs nothing. */

@@ -1,3 +1,4 @@
+import { readFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { PrometheusSerializer } from "@opentelemetry/exporter-prometheus";
@@ -7,7 +8,6 @@ import { Schedule } from "@quorate/schedule";
 import { Queue } from "@quorate/sync";
 import { EmbeddedServer } from "@quorate/testing";
 import { beforeAll, describe, expect, test } from "vitest";
-import { codeBlock } from "../../../test/docs/documents.ts";
 import { Exported } from "./support/exported.ts";
 import { monitoring, promtool, testRules } from "./support/promtool.ts";
 
@@ -267,8 +267,9 @@ describe.skipIf(promtool === undefined)("with promtool", () => {
     expect(await evaluate([...dead, ...stopped], tests)).toBeUndefined();
   });
 
-  describe("the manual's QuorateScheduleOverdue that names production", () => {
-    const { code } = codeBlock("docs/operating/metrics.md#when-the-observing-processes-are-gone", "yaml");
+  describe("the commented QuorateScheduleOverdue that names production", () => {
+    const comments = readFileSync("packages/otel/monitoring/alerts.yaml", "utf8");
+    const code = (/^# {3}- alert: .*\n(?:# {3}.*\n)+/m.exec(comments)?.[0] ?? "").replace(/^# {3}/gm, "");
     const crashLooping = staging(due, "86400 stale _x3 ".repeat(5).trim());
     const deleted = staging(due, "60+60x2 stale");
     const healthy = production(due, "60+60x20");

@@ -7,7 +7,13 @@ export class InvalidEntryError extends InvalidValueError {
   readonly code = "INVALID_ENTRY";
 }
 
-/** There is no instance to pick. */
+/**
+ * There is no instance to pick.
+ *
+ * The message says why: none is registered, or how many are disabled, invalid, unreadable or filtered out. It also says
+ * if the view is stale. `service.waitFor({ atLeast: 1 })` waits for an instance. Ejection never causes this error,
+ * because the view falls back to ejected instances.
+ */
 export class NoInstanceError extends QuorateError {
   static override readonly name: string = "NoInstanceError";
   readonly code = "NO_INSTANCE";

@@ -36,6 +36,10 @@ import type { HeldShard, Shard } from "./shard.ts";
  * Members get shards in proportion to their weights; with equal weights, their shard counts differ by at most one. When
  * a member joins or leaves, as few shards as possible move.
  *
+ * A rebalance starts after 100 ms plus 2 ms for each member, so that one plan covers several changes. It costs one
+ * write of the plan, and at most two writes for each shard that moves. Each member watches the plan, its predecessor
+ * and its own znodes. A member gets no shards if the oldest member cannot read its znode.
+ *
  * @example
  * ```ts
  * const shards = new Shards(client, "/shards/mailboxes", { count: 16, onError: "restart" });
@@ -99,6 +103,8 @@ export class Shards {
    * A callback should run until its `shard.signal` aborts; errors that it throws after that are ignored. If it returns
    * earlier, the shard stays with this member, and the callback runs again only after the shard moves or its lease is
    * lost.
+   *
+   * An ignored error is logged as a warning, unless the abort caused it.
    *
    * @throws an error that a callback threw before its signal aborted, after all shards have been released, unless
    *   `onError` is `restart`; a permanent error such as NoAuthError; ClosedError; InvalidArgumentError if an option is

@@ -103,6 +103,9 @@ interface ResetAttempt {
  * With a child for each count-down, the servers reject a duplicate id. If the latch were a number that clients
  * decrement, a client could not find out whether a count-down with a lost response was applied.
  *
+ * The servers notify every waiting client of every count-down. With thousands of waiting processes, poll a counter
+ * instead.
+ *
  * @example
  * ```ts
  * const imports = new CountDownLatch(client, "/latches/imports", { count: 3 });
@@ -150,6 +153,11 @@ export class CountDownLatch {
    *
    * The call that opens the latch returns a `count` of 0 and is not `repeated`. So does a surplus id after it.
    *
+   * If the client abandons its session during the call, the request may still reach the servers for twice the session
+   * timeout, so the call waits that long before it retries. If the call rejects or its process dies, the request can
+   * still arrive late. It never counts after a `reset()`, because it checks the latch's version. The native driver
+   * cannot make that check.
+   *
    * @throws CountMismatchError; InvalidArgumentError; TimeoutError, AbortedError; ServerError; ClosedError;
    *   ConnectionLossError with `outcome: "unknown"` if a response was lost and the latch was reset in the meantime
    */
@@ -178,6 +186,8 @@ export class CountDownLatch {
    * session expiry, and always removes its watch. Creates the latch if it does not exist, or is deleted during the
    * wait. It also resolves if the latch opened during the wait and has been reset since.
    *
+   * A waiter can miss an opening if the latch is reset several times while the waiter is disconnected.
+   *
    * @throws CountMismatchError; TimeoutError, AbortedError; ServerError; ClosedError
    */
   async wait(options: CallOptions = {}): Promise<void> {
@@ -189,6 +199,8 @@ export class CountDownLatch {
    * Closes the latch again for all clients. One transaction deletes all count-downs and stores this instance's `count`,
    * which also resolves a count mismatch. A count-down that is in flight is counted either before or after the reset.
    * If the response to the reset is lost, the count-downs that followed it are kept.
+   *
+   * Thousands of count-downs under a long path can make the transaction too large.
    *
    * @throws UnsupportedError, before anything is sent, if the driver does not support transactions; TooLargeError; as
    *   `wait()`

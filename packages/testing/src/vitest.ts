@@ -29,6 +29,14 @@ export interface ZooKeeperFixtures {
  * such as a client opened in `beforeAll`, do not count. A test also fails if it arms a fault that never triggers, or if
  * an assertion fails in a callback on a client of `zookeeper.connect()`. Does not work with `test.concurrent`.
  *
+ * If a recipe that `beforeAll` started sets a watch only after a test has begun, the check reports that watch. Wait at
+ * the end of `beforeAll` until the watch is set. If the check reports a session that a client abandoned during an
+ * outage, call `server.expireSession(id)`.
+ *
+ * In vitest, the check runs after the test's `afterEach()`, `aroundEach()` and `onTestFinished()` hooks, so those
+ * hooks can close clients. If you replace the fixture `zookeeper` with one that closes after each test, the built-in
+ * check finds nothing. In that case, use your own check.
+ *
  * @param options the options, or a function that is called once per file, for example to use vitest's `inject`
  * @throws EmbeddedServerError if vitest is older than 3.2
  */

@@ -230,7 +230,7 @@ export const expiries: Readonly<Record<string, Expiry>> = {
     ...reports(sets("/config/orders-eu-1/db", '{"host":"db.eu-2","port":5432}'), "changed db.host"),
     ready: (_, running) => running.waitForOutput("db.eu-1"),
   },
-  "docs/operating/frameworks.md#nestjs": serves("orders"),
+  "docs/operating/nestjs.md#nestjs": serves("orders"),
   "docs/operating/frameworks.md#fastify": serves("orders"),
   "docs/getting-started.md#when-the-connection-breaks": {
     ready: (_, running) => running.waitForOutput("connected"),
@@ -242,7 +242,7 @@ export const expiries: Readonly<Record<string, Expiry>> = {
   "docs/recipes/leader.md#leader-election": leadsAgain,
   "docs/recipes/leader.md#finding-the-leader": reports(leads("/leaders/feed"), "newcomer"),
   "docs/reference/leader.md#forward-a-request-to-the-leader": { ready: leaderResponds, continues: leaderResponds },
-  "docs/reference/liveness.md#clean-up-after-dead-members": keeps("/groups/gateways/", {
+  "docs/recipes/liveness.md#clean-up-after-dead-members": keeps("/groups/gateways/", {
     ready: (stage) => stage.hasEphemerals("/leaders/cleanup/"),
     continues: async ({ client }, running) => {
       await client.create("/connections/gone");
@@ -258,16 +258,16 @@ export const expiries: Readonly<Record<string, Expiry>> = {
     joins("/groups/workers/newcomer"),
     "/groups/workers/newcomer alive",
   ),
-  "docs/reference/locks.md#overload": { ready: responds, continues: responds },
+  "docs/recipes/locks.md#overload": { ready: responds, continues: responds },
   "docs/reference/locks.md#revocation": keeps("/locks/invoices/", requests()),
-  "docs/reference/migrating.md#the-role-at-startup": keeps("/leaders/feed/", {
+  "docs/reference/other-clients.md#the-role-at-startup": keeps("/leaders/feed/", {
     ready: (_, running) => running.waitForOutput("started as a follower"),
     continues: async ({ client }) => {
       const latch = new LeaderLatch(client, "/leaders/feed");
       await eventually(async () => (await latch.participants()).length === 2);
     },
   }),
-  "docs/reference/migrating.md#from-consul-or-vault": leadsAgain,
+  "docs/reference/other-clients.md#from-consul-or-vault": leadsAgain,
   "docs/recipes/queues.md#queues": {
     ready: (_, running) => running.waitForOutput("migrating 17"),
     continues: async ({ client }, running) => {

@@ -13,7 +13,7 @@ import { startBlock } from "./start-block.ts";
 
 const reader = codeBlock("docs/recipes/leader.md#run-something-as-leader");
 const forwarder = codeBlock("docs/reference/leader.md#forward-a-request-to-the-leader");
-const cleaner = codeBlock("docs/reference/liveness.md#clean-up-after-dead-members");
+const cleaner = codeBlock("docs/recipes/liveness.md#clean-up-after-dead-members");
 const compiled = new CompiledBlocks([reader, forwarder, cleaner]);
 
 afterAll(() => compiled[Symbol.dispose]());

@@ -15,7 +15,7 @@ import { startBlock } from "./start-block.ts";
 
 const setUp = codeBlock("docs/operating/metrics.md#set-up");
 const provider = codeBlock("docs/operating/metrics.md#nestjs");
-const application = codeBlock("docs/operating/frameworks.md#nestjs");
+const application = codeBlock("docs/operating/nestjs.md#nestjs");
 const service = codeBlock("docs/operating/service.md#with-jobs-probes-and-metrics");
 
 /** Joins samples into one module, without repeated imports. */

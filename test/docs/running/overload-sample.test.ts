@@ -12,7 +12,7 @@ import { codeBlock } from "../documents.ts";
 import { Stage } from "./stage.ts";
 import { startBlock } from "./start-block.ts";
 
-const sample = codeBlock("docs/reference/locks.md#overload");
+const sample = codeBlock("docs/recipes/locks.md#overload");
 const path = "examples/kubernetes/src/serve.ts";
 const example = {
   path,

@@ -42,7 +42,8 @@ const services = [
   first,
   { ...first, name: "the first service with a leader", code: withLeader },
   third,
-  ...["nestjs", "fastify"].map((name) => codeBlock(`docs/operating/frameworks.md#${name}`)),
+  codeBlock("docs/operating/nestjs.md#nestjs"),
+  codeBlock("docs/operating/frameworks.md#fastify"),
   expressSample,
   { path, name: path, line: 1, code: example },
   { path: httpServices, name: httpServices, line: 1, code: greetings },
@@ -54,7 +55,7 @@ const secured = {
   code: `${acls.code.replace(/"zk1.*", \{\n.*tls.*\n.*auth.*/, 'process.env["QUORATE_CONNECT"], {')}
     for await (const state of client.states()) console.log(state);`,
 };
-const plainNest = codeBlock("docs/operating/frameworks.md#nestjs");
+const plainNest = codeBlock("docs/operating/nestjs.md#nestjs");
 const compiled = new CompiledBlocks([...services, plainNest, worker, secured]);
 
 afterAll(() => compiled[Symbol.dispose]());

@@ -11,7 +11,10 @@ import { startBlock } from "./start-block.ts";
 const page = "docs/operating/security.md";
 const setup = codeBlock(`${page}#an-operator-and-a-service`, "sh").code;
 const firstWrites = codeBlock(`${page}#an-operator-and-a-service 2`, "sh").code;
-const repair = codeBlock(`${page}#protecting-open-znodes`, "sh").code;
+const repair = codeBlock(`${page}#protecting-open-znodes`, "sh").code.replace(
+  "examples/open-znodes.jq",
+  `"${resolve("examples/open-znodes.jq")}"`,
+);
 const passwords = { OPS_PASSWORD: "ops secret", ORDERS_PASSWORD: "orders secret" };
 const operator = digestAcl("ops", passwords.OPS_PASSWORD);
 const complete = new Set([operator, digestAcl("orders", passwords.ORDERS_PASSWORD)]);
@@ -64,4 +67,17 @@ test.for(["/orders", "/"])("the repair of %s protects each open znode, histories
   expect((await ops.getAcl("/orders/public")).acl).toEqual([operator, ...readAcl]);
   await ops.delete("/orders/public");
   await expectProtected(stage, ops, "/orders");
+});
+
+test("rotate-password.mjs replaces the old identity, and names the znodes that it cannot change", async () => {
+  await using stage = await Stage.open();
+  await stage.client.create("/orders", null, { acl: [digestAcl("orders", "old")] });
+  await stage.client.create("/rotated", null, { acl: [digestAcl("orders", "new")] });
+  await stage.client.create("/shared", null, { acl: [digestAcl("orders", "old", Permission.read)] });
+
+  const env = { OLD_PASSWORD: "old", NEW_PASSWORD: "new", QUORATE_CONNECT: stage.server.connectString };
+  await using script = new RunningProcess(process.execPath, [resolve("examples/rotate-password.mjs")], { env });
+
+  expect(await script.result).toMatchObject({ status: 0 });
+  expect(script.stdout.trim().split("\n").toSorted()).toEqual(["changed /orders", "no admin permission: /shared"]);
 });

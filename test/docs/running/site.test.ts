@@ -92,7 +92,7 @@ test.runIf(hasChromium)(
     expect((await search("lease.assertHeld()"))[0]).toBe("interfaces/_quorate_core.Lease.html#assertheld");
     expect((await search("mutex.acquire"))[0]).toBe("classes/_quorate_lock.Mutex.html#acquire");
     expect((await search("LEASE_LOST"))[0]).toBe("manual/reference/errors.html#lease_lost");
-    expect(await search("encryption")).toContain("manual/recipes/secrets.html#encrypted-values");
+    expect(await search("encryption")).toContain("manual/recipes/config-rollout.html#encrypted-values");
     expect((await search("graceful shutdown"))[0]).toBe("manual/concepts/shutdown.html");
     const fencing = await search("fencing");
     expect(fencing[0]).toBe("manual/recipes/fencing.html");

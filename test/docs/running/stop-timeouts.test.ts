@@ -19,7 +19,7 @@ const read = (page: string): string => readFileSync(`docs/${page}.md`, "utf8").r
 const figure = (text: string, pattern: RegExp): number => Number(pattern.exec(text)?.[1]?.replace(/[_,]/g, ""));
 
 const section = /## The timetable([^#]*)/.exec(read("concepts/shutdown"))?.[1] ?? "";
-const cancellation = read("concepts/cancellation");
+const shutdownPage = read("concepts/shutdown");
 const timetable = (section.match(/^\|.*/gm) ?? []).slice(2).map((line) => {
   const [, limit = "", what, , raise = ""] = line.split("|").map((cell) => cell.trim());
   return {
@@ -30,11 +30,11 @@ const timetable = (section.match(/^\|.*/gm) ?? []).slice(2).map((line) => {
   };
 });
 const otherStops = [
-  ["drain() waits for jobs, leaders and shards", figure(cancellation, /times out after (\d+) s/), "timeoutMs"],
-  ["close() waits for a server to end the session", figure(cancellation, /up to (\d+) s for a server/), "timeoutMs"],
+  ["drain() waits for jobs, leaders and shards", figure(shutdownPage, /times out after (\d+) s/), "timeoutMs"],
+  ["close() waits for a server to end the session", figure(shutdownPage, /up to (\d+) s for a server/), "timeoutMs"],
   [
     "the NestJS module waits for jobs, leaders, shards and locks",
-    figure(read("operating/frameworks"), /`shutdownTimeoutMs`, (\d+) s by default/),
+    figure(read("operating/nestjs"), /`shutdownTimeoutMs`, (\d+) s by default/),
     "shutdownTimeoutMs",
   ],
 ] as const;
@@ -201,7 +201,7 @@ test("the example's timeout gives a leader and a shard the time that it states",
 test("close() waits for the stated time if the write of a snapshot file hangs", async () => {
   void trackFileWrite(new Promise((resolve) => onTestFinished(() => resolve())));
   const wait: Wait = async (server) => secondsUntil((await open(server)).close());
-  await expectWait(wait, {}, figure(cancellation, /(\d+) s for snapshot files/));
+  await expectWait(wait, {}, figure(shutdownPage, /(\d+) s for snapshot files/));
 });
 
 test.for([

@@ -6,7 +6,7 @@ test("every ts block of the documents type-checks", () => {
   const blocks = documents().flatMap((document) => codeBlocks(document));
   expect(blocks.map(({ path }) => path)).toContain("README.md");
   // Only test/packaging/typeorm.test.ts installs TypeORM, so that test type-checks this block.
-  const withTypeOrm = "docs/operating/frameworks.md#database-transactions";
+  const withTypeOrm = "docs/operating/nestjs.md#database-transactions";
   expect(typeErrors(blocks.filter(({ name }) => name !== withTypeOrm))).toEqual([]);
 });
 

@@ -92,7 +92,7 @@ const shards = (client: Client): Shards => new Shards(client, path, { count: 1 }
 const discover = (client: Client) => new ServiceRegistry(client).discover("orders");
 const instance = { name: "orders", address: "127.0.0.1", port: 8080 };
 
-/** By the call's name, followed by the condition of its row in docs/concepts/cancellation.md. */
+/** By the call's name, followed by the condition of its row in packages/core/src/shutdown/README.md. */
 export const calls: Readonly<Record<string, Call | readonly Call[]>> = {
   "client.whenConnected()": disconnected(({ client, options }) => client.whenConnected(options)),
   "client.get()": disconnected(({ client, options }) => client.get(path, options)),

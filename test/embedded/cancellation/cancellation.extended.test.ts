@@ -8,7 +8,7 @@ import { type Call, calls, loop, loopEnded } from "./calls.ts";
 const triggers = ["abort", "close", "close without a server", "drain"] as const;
 type Trigger = (typeof triggers)[number];
 
-const rows = readFileSync("docs/concepts/cancellation.md", "utf8")
+const rows = readFileSync("packages/core/src/shutdown/README.md", "utf8")
   .replace(/^[^]*## How each call ends/, "")
   .split("\n")
   .filter((line) => /^\| (`|other )/.test(line))
@@ -43,7 +43,7 @@ test("connect() rejects with CONNECT when its signal aborts", async () => {
   await expect(connecting).rejects.toMatchObject({ code: "CONNECT" });
 });
 
-test("the table in docs/concepts/cancellation.md covers exactly the calls that are tested", () => {
+test("the table in packages/core/src/shutdown/README.md covers exactly the calls that are tested", () => {
   expect(documented.map(({ name }) => name).sort()).toEqual(Object.keys(calls).sort());
 });
 

@@ -211,7 +211,7 @@ describe.for(Object.entries({ ...kinds, ReadWriteLock: readWriteLock }))("overla
 
   /**
    * While a semaphore's try creates a missing directory, a waiter can take its permits, and then counts twice: as
-   * wanted and as held. A try for the last permits may therefore fail (docs/reference/locks.md#tries).
+   * wanted and as held. A try for the last permits may therefore fail (packages/lock/src/semaphore/README.md#tries).
    */
   function mayCountWaiterTwice(calls: readonly Call[], index: number): boolean {
     const { key, waits } = calls[index] as Call;

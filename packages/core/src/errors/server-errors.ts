@@ -47,7 +47,13 @@ export class NoNodeError extends ServerError {
   static override readonly name: string = "NoNodeError";
 }
 
-/** A znode already exists at this path. */
+/**
+ * A znode already exists at this path.
+ *
+ * After a connection loss, your own earlier attempt may have created it. For a sequential znode, `protected: true` lets
+ * the client recognize its own znode. From `queue.failed.retry()`, this code means that another item has the dead
+ * letter's key: retry after that item has left the queue, or delete the dead letter.
+ */
 export class NodeExistsError extends ServerError {
   static override readonly name: string = "NodeExistsError";
 }
@@ -57,12 +63,33 @@ export class BadVersionError extends ServerError {
   static override readonly name: string = "BadVersionError";
 }
 
-/** The znode cannot be deleted, because it has children. */
+/**
+ * The znode cannot be deleted, because it has children.
+ *
+ * A recursive delete rejects with this code in two cases, after it has deleted part of the tree:
+ *
+ * - The delete has emptied the directory of a lock, an election, a schedule or a group of shards, and the contenders
+ *   have rejoined. One of them now holds the lease. For a stuck lock, use `quorate unlock`.
+ * - Other clients keep creating children for more than 5 seconds. Running groups and registrations do that, so stop
+ *   their processes first.
+ */
 export class NotEmptyError extends ServerError {
   static override readonly name: string = "NotEmptyError";
 }
 
-/** The ACL does not permit the operation. */
+/**
+ * The ACL does not permit the operation.
+ *
+ * An ACL can also keep a recipe from deleting its own znode, as in a lock's release. The client then logs the error,
+ * and retries every 30 s until its session ends. So other processes continue within a minute after you correct the ACL.
+ * A znode that is not ephemeral, such as a `STATIC` entry, remains if the session ends first: delete it yourself.
+ *
+ * Correcting the ACL of the znode's directory is usually enough. The client must also be able to read the znode itself
+ * in these cases:
+ *
+ * - a queue's claim, and a znode that is not ephemeral
+ * - with the native driver: a member of a group or a double barrier, and a registration
+ */
 export class NoAuthError extends ServerError {
   static override readonly name: string = "NoAuthError";
 }

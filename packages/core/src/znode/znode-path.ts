@@ -12,6 +12,8 @@ const context = { op: "znodePath" };
  * Separate several values with a character that is encoded inside a value, such as `/` or `:`. With `${a}-${b}`, the
  * pairs ("x-y", "z") and ("x", "y-z") give the same path.
  *
+ * The number `7` and the string `"7"` are the same key.
+ *
  * @example
  * ```ts
  * import { znodePath } from "@quorate/core";

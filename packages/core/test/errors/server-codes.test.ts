@@ -60,7 +60,7 @@ describe("errorFromServer()", () => {
       // The message is a description, not the code's name.
       expect(error.message).toMatch(/^create( \/a)?: [a-z][^_]+/);
       expect(isPermanentError(error)).toBe(reaction === "report");
-      expect(docs).toContain(`\n### \`${name}\`\n`);
+      expect(docs).toContain(`\`${name}\``);
       if (error instanceof core.ServerError) expect(error).toMatchObject({ code: name, serverCode });
     },
   );

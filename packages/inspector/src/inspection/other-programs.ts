@@ -19,6 +19,22 @@ export interface HistoryHazard {
   readonly harmfulPath: string;
 }
 
+/**
+ * Tells the command and the inspector whether a history at `path` can harm Spring or Kafka.
+ *
+ * A nested Spring property is a single value three or more levels below a znode named `config`. That znode may be in
+ * the chroot. The check misses a property if its root has another name, or if its value looks like a document, such as
+ * `a=b`. `quorate config set` and `quorate config edit` write such a property without a history or an author, and say
+ * so. They do keep a history if the property's directory already has a history or a report. The inspector makes the
+ * history optional. Neither tool uses the other path at which a `ConfigWatcher` can store its history.
+ *
+ * `--keep` forces a history, also in Kafka's `brokers/topics` and `brokers/ids`, and prints a warning with the command
+ * that deletes it again. For Spring, that command deletes only the new history. It leaves an empty `.history`, which a
+ * map of strings shows as an empty entry.
+ *
+ * In any other directory, both tools keep a history. When a change to an existing znode creates the directory's
+ * `.history`, the command says so.
+ */
 export async function historyHazardAt(
   client: Client,
   path: string,

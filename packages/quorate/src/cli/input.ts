@@ -4,6 +4,20 @@ import { UsageError } from "./exit-status.ts";
 import type { Output } from "./output.ts";
 import { looksLikeData } from "./redact.ts";
 
+/*
+ * Text input may be UTF-8, or UTF-16 with a byte order mark. Any input except certificates and keys may be gzipped.
+ * The command converts text to UTF-8 and keeps its line endings. The exceptions are `set` and `create`, which store a
+ * file's bytes unchanged. A script for `quorate shell` must be uncompressed UTF-8.
+ *
+ * Input is limited to 16 MiB. A configuration must also stay within the limits of its readers. An uncompressed export
+ * may be larger: up to one eighth of the heap (`NODE_OPTIONS=--max-old-space-size=<MB>`), and at most 500 MiB.
+ *
+ * Put `--` before data that starts with a dash, or use `--file`.
+ *
+ * `set` and `config set` exit with status 2 if the file or stdin has only whitespace or a byte order mark. To erase a
+ * znode, run `set` with `""` or `--null`.
+ */
+
 export interface NamedBytes {
   /** For messages, such as `the key /etc/tls/key.pem`. */
   readonly name: string;

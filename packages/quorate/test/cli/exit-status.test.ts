@@ -28,8 +28,8 @@ test.each([
   expect(statusOfError(error)).toBe(status);
 });
 
-test("docs/reference/command.md lists exactly the exit statuses in use", async () => {
-  const text = await readFile(new URL("../../../../docs/reference/command.md", import.meta.url), "utf8");
+test("docs/operating/command.md lists exactly the exit statuses in use", async () => {
+  const text = await readFile(new URL("../../../../docs/operating/command.md", import.meta.url), "utf8");
   const listedIn = (part: string): number[] =>
     [...part.matchAll(/^\| (\d+(?:, \d+)*) +\|/gm)].flatMap(([, cell = ""]) => cell.split(", ").map(Number));
   const scripting = listedIn(text.split(/^## /m).find((section) => section.startsWith("Scripting")) ?? "");

@@ -32,6 +32,9 @@ export interface AvailabilityOptions {
    * Kept instances stay in the file until `keepLastMs` has passed. A process that starts and finds no enabled instance
    * keeps those of the file for `keepLastMs`, whatever the file's age. Without `keepLastMs`, an empty service empties
    * the file.
+   *
+   * The payloads are not encrypted. A view ignores the file of another chroot. A file written for other ZooKeeper
+   * servers applies only while no server responds, even with `keepLastMs`.
    */
   readonly snapshotFile?: string | undefined;
   /**

@@ -47,6 +47,22 @@ function isOwnAddress(host: string): boolean {
 /**
  * The parameters that the rules set for one provider.
  *
+ * A rule's address and parameters select the providers. By the part of the rule, it applies to:
+ *
+ * - a host and a port: the provider at that address. The host `0.0.0.0` matches every host.
+ * - `0.0.0.0`, or this machine's IP, without a port: all providers, as in Java.
+ * - another host without a port: the providers on that host, unless `side=consumer`. Java consumers ignore such a rule,
+ *   so give the port too.
+ * - `group`, `version`: providers with exactly these values. A missing value matches only a missing value.
+ * - `application`: that application's providers, unless `side=consumer`. All providers if it names your registry's
+ *   `application`, unless `side=provider`.
+ * - `providerAddresses`, `~<parameter>`: providers with one of these addresses, or with that value of the parameter.
+ *
+ * If rules conflict, a rule for a particular host wins over one for `0.0.0.0`. Ties go to the higher `priority`, then
+ * to a particular port, and then to the newer rule.
+ *
+ * No rule can enable a provider that has registered with `enabled=false`.
+ *
  * @param application the consumer's application
  */
 export function overridesFor(provider: DubboUrl, rules: readonly Rule[], application?: string): Parameters {

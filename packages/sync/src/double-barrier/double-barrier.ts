@@ -66,6 +66,19 @@ export interface BarrierRound {
  * Each instance is one member, in one round at a time. The data of `ready` and of `<path>` records who took part in a
  * round. Requires a driver with transactions. If all members of a round die, the next member to enter cleans up.
  *
+ * Every member needs write permission for the barrier's znodes.
+ *
+ * Rounds with Curator or kazoo members have limitations. Those members end a round without a record: `leave()` then
+ * lists the members that it did not see leave in `unknown`, and `lost` is empty. Curator members pass immediately if a
+ * crashed round left `ready` behind; a Quorate member deletes that `ready` when it enters.
+ *
+ * kazoo deletes `ready` when its first member leaves, and counts `ready` as a member. A Quorate member misses the round
+ * if it is disconnected from before the round starts until that deletion.
+ *
+ * A Quorate member that enters while a round is ending deletes its znode, and waits. A Curator or kazoo member that
+ * enters before that round has ended can then pass without the Quorate member. Rarely, this also happens if a Curator
+ * or kazoo member ends that round and opens the next.
+ *
  * @example
  * ```ts
  * const barrier = new DoubleBarrier(client, "/barriers/batch", { members: 4 });

@@ -29,7 +29,13 @@ export interface QueueOptions<Value = unknown, Input = Value> {
    * exact only if all producers set it, and `failed.retry()` ignores it. Default: no limit.
    */
   readonly maxItems?: number | undefined;
-  /** Attempts until dead-lettering, or `Infinity`. Only consumers use it; `run()` adds some after crashes. Default 5. */
+  /**
+   * Attempts until dead-lettering, or `Infinity`. Only consumers use it; `run()` adds some after crashes. Default 5.
+   *
+   * A claim counts as an attempt even if the consumer dies or loses its session before the callback starts. To other
+   * processes, that failure looks like a crash in the job. A claim does not count if an abort, a timeout or
+   * `client.close()` kept the item from reaching your code.
+   */
   readonly maxAttempts?: number | undefined;
   /**
    * The ACL of every znode that the queue creates, including claims and missing parents. It must grant the read, write,
@@ -97,7 +103,11 @@ export interface QueueRunOptions {
    * attempt has failed. At most 24 days, or `Infinity`. Default: no limit.
    */
   readonly itemTimeoutMs?: number | undefined;
-  /** The delays before a failed item is delivered again. Default: from 1 second to 1 minute. */
+  /**
+   * The delays before a failed item is delivered again. Default: from 1 second to 1 minute.
+   *
+   * The delay doubles with each attempt, within these limits.
+   */
   readonly backoff?: Backoff | undefined;
   /** Stops the loop. The items in flight finish first, and their signals do not abort. */
   readonly signal?: AbortSignal | undefined;

@@ -64,6 +64,18 @@ export function isSameWrite(one: Stat | undefined, other: Stat | undefined): boo
  * The znode was deleted and recreated while a compare-and-set was in flight, and it had the same version again. The
  * write replaced the value of the new znode with one that was computed from the old znode. Check the stored value; do
  * not retry.
+ *
+ * Counters and shared values check the znode's `czxid` and `mzxid` immediately before each write, and start over if
+ * either has changed. These are the ids of the transactions that created the znode and last modified it. The check
+ * leaves three gaps:
+ *
+ * - If the znode is recreated with the same version between the check and the write, the write replaces the new value,
+ *   and the call rejects with a `ZnodeReplacedError`. The window is one round trip, plus the server's lag and the time
+ *   that the write is queued.
+ * - If another object or process has read the `version` that you pass to `set()`, a shared value's `set()` cannot tell
+ *   whether the znode was recreated since that read. Pass `version` and `mzxid` to `compareAndSet()` instead.
+ * - Suppose that the first `increment()` creates the znode, and its response is lost. If the znode is deleted before
+ *   the client can check, the client applies that write again.
  */
 export class ZnodeReplacedError extends QuorateError {
   static override readonly name: string = "ZnodeReplacedError";

@@ -6,6 +6,13 @@ import type { Run } from "../../cli/run.ts";
 import { safeLine } from "../../cli/safe-text.ts";
 import { isoTime, timeOfDay, wallClockMs } from "../../cli/time.ts";
 
+/*
+ * The servers delete the znodes of an idle queue, election or shard group, so a mistyped path looks like an idle one:
+ * `--json` has `"exists": false`.
+ *
+ * `leader --watch` and `shards --watch` watch a subtree only if it has such a recipe when they start.
+ */
+
 export type Connected = Pick<Run, "out" | "signal"> & { readonly client: Client };
 
 export type ItemOf<Kind extends Item["kind"]> = Extract<Item, { readonly kind: Kind }>;

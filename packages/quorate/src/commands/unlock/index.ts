@@ -3,6 +3,14 @@ import { serverCommand, setConnectedAction } from "../../cli/command.ts";
 import { parseDuration } from "../../cli/option-values.ts";
 import type { UnlockOptions } from "./unlock.ts";
 
+/*
+ * The status is 1 if the path has no holder, and 3 if the servers have deleted the path of a free lock. The status is
+ * 4 if the holders that `unlock` showed had left before it could act. After status 9, check the lock with `quorate
+ * locks`.
+ *
+ * `delete --recursive` does not replace `unlock`: it fails with status 4 when the waiters rejoin.
+ */
+
 /** Long enough for a holder that releases the lock as soon as it is asked. */
 const defaultWaitMs = 2000;
 

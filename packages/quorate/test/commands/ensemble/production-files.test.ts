@@ -45,7 +45,7 @@ test("the manual shows the generated zoo.cfg and explains every setting", () => 
   const hosts = ["zk1.example.org", "zk2.example.org", "zk3.example.org"];
   const written = { ...plan, servers: parseServers(hosts, "participant", 1), dataDir: "/var/lib/zookeeper" };
   const [machine] = productionFiles({ ...written, dataLogDir: "/wal/zookeeper" }, recommendedSettings, formatZooCfg);
-  const guide = readFileSync("docs/operating/ensemble.md", "utf8");
+  const guide = readFileSync("docs/operating/production.md", "utf8");
   expect(guide).toContain(`\`\`\`properties\n${machine?.zooCfg}\`\`\`\n`);
   const explained = [...guide.matchAll(/^\| `([^`]+)` /gm)].map(([, name = ""]) => name.replace(/\*|N$/, ""));
   const settings = machine?.zooCfg.trimEnd().split("\n") ?? [];

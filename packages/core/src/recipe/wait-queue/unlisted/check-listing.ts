@@ -8,6 +8,29 @@ import { type CheckedDirectories, checkedSoFar } from "./checked-directories.ts"
 import { countBetweenListings, countCommon } from "./count-descendants.ts";
 import { verifyListing } from "./verify-listing.ts";
 
+/*
+ * A member that is new or far behind copies the leader's tree, and then applies the writes that were made during the
+ * copy. Since 3.8.5 and 3.9.4, that goes wrong if a directory is deleted, recreated and given a child during the copy:
+ * the member does not list that child.
+ *
+ * The same can happen when a member restarts from its own snapshot. The risk is highest with many locks by key in a
+ * large tree.
+ *
+ * That child can be the holder of a lock, a permit or a leadership. So before a contender relies on a listing, Quorate
+ * asks ZooKeeper's leader whether the directory has further children. This check costs one rejected transaction for
+ * each directory and connection, and nothing for a new directory.
+ *
+ * A new client that joins a busy lock can need a second check. Its first acquisition then takes up to about twice as
+ * long as its next one.
+ *
+ * If the member omits a child, the contenders that are connected to that member wait until that child is deleted, and
+ * the client logs a warning. To repair the member, stop it, move its `version-2` directories away, and start it.
+ *
+ * A directory is _busy_ if it has 256 children or more, or changes faster than a round trip. The leader's check does
+ * not work for such a directory, so the oldest contender asks the member to count the directory's descendants. The
+ * member searches its whole tree for that count, which delays its writes.
+ */
+
 /**
  * Checks a listing that is not known to be complete. The calls for one directory share the check. An abort
  * ends only the wait for it, so that a later call has its result.
