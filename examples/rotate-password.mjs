@@ -1,5 +1,11 @@
 // Replaces the identity of a digest user's old password with that of its new password, in every ACL.
 // docs/operating/security.md has the steps of a rotation.
+//
+// The script cannot change an ACL without the admin permission, and skips the children of a znode that it cannot read.
+// If the service uses such a path, add an identity that has the missing permission to `auth`, in both runs. If the ACL
+// has no such identity, use the servers' superuser (zookeeper.DigestAuthenticationProvider.superDigest).
+//
+// A backup keeps the ACLs from the time when it was taken, and so needs the old password.
 import { connect, digestAcl, NoAuthError, NoNodeError } from "@quorate/core";
 
 const username = "orders";

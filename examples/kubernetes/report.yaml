@@ -1,9 +1,7 @@
-# - If the lock is held, the command exits with 124. The `podFailurePolicy` then marks the job as failed, and skips
-#   Kubernetes' six retries. A retry could repeat the work that the lock's holder has just done.
-# - Kubernetes retries other failures. A killed pod keeps its lock until its session expires, so a retry within 20 s
-#   also ends with 124. If the job must run again after a kill, replace `--try` with `--timeout=30s`. With that flag, a
-#   concurrent job also waits for the lock, and can run after the first job.
-# - `--kill-after` is the job's time to stop when the lock is lost.
+# Kubernetes retries a failed job six times, unless it exits with 124. A killed pod keeps its lock until its session
+# expires, so a retry within 20 s also ends with 124. If the job must run again after a kill, replace `--try` with
+# `--timeout=30s`. A concurrent job then waits for the lock too, and can run after the first job.
+# `--kill-after` is the job's time to stop when the lock is lost.
 apiVersion: batch/v1
 kind: CronJob
 metadata: { name: report }

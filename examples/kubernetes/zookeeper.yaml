@@ -1,9 +1,6 @@
-# A server is ready when it is the leader or a follower. `ruok` succeeds even without a quorum, so as a readiness probe
-# it would let Kubernetes stop the next server too early. `ruok` does suit the liveness probe, because restarting a
-# server would not restore a lost quorum.
-#
 # The disruption budget lets node drains evict only one server at a time. The servers are spread evenly over the nodes,
-# so you need three nodes to survive the loss of any one.
+# so surviving the loss of any node takes three nodes.
+#
 # Each server has a Service, whose address outlives the pod. A pod's own name would resolve to its old address for up to
 # a minute after a restart. The servers must reach each other before they are ready.
 apiVersion: v1
@@ -79,6 +76,7 @@ spec:
             - { name: JVMFLAGS, value: -Xmx512m }
           resources: { requests: { cpu: 250m, memory: 768Mi } }
           # ruok succeeds without a quorum, so readiness checks the role instead.
+          # Otherwise the next server would stop too early. ruok suits liveness: a restart would not restore a quorum.
           # After the newline of echo, the server would reset the connection, and nc could miss the response.
           startupProbe:
             exec: { command: [sh, -c, "printf ruok | nc -w 4 127.0.0.1 2181 | grep -q imok"] }

@@ -32,6 +32,13 @@ export interface InspectorOptions extends InspectionOptions {
  * `signal` and `timeoutMs` (default: none) limit the wait for a connection. Aborting the signal later stops the
  * inspection.
  *
+ * The inspector keeps the name and stat of every znode in memory, so set `path` for a large tree. It uses one
+ * persistent watch, or a watch on each znode if the servers have no persistent watches.
+ *
+ * To validate edits of YAML and TOML, install `yaml` and `smol-toml`; `quorate ui` includes both. The commands in the
+ * page's advice lack connection options, so add yours. If your login responds with 401 or 403, the page shows the body,
+ * provided that it is one short line without HTML.
+ *
  * @example
  * ```ts
  * import { createServer } from "node:http";

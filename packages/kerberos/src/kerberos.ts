@@ -20,13 +20,14 @@ const wrongClient =
  * With a keytab, a reconnect after half of a ticket's life first contacts the KDC. A KDC that rejects the connection
  * causes no delay, but one that does not respond can outlast the session timeout. Open connections are not affected.
  *
- * - The KDC is down, or does not know a server's principal: the client warns and retries, unless the cache has a valid
- *   ticket for that server.
- * - The KDC does not respond: attempts time out with `no Kerberos credentials within … ms`, and the client retries.
- * - The server rejects the ticket, or has no SASL: the client closes with `AUTH_FAILED`, unless another server resumes
- *   its session. Check `service`, `host`, the clocks and the server's log.
- * - A `sasl` password is sent to a Kerberos server: `AUTH_FAILED`: the server `expects Kerberos instead of a password`,
- *   or runs in FIPS mode.
+ * The wait for a silent KDC cannot be shortened or cancelled, and also delays the process's other Kerberos logins and
+ * its exit. Each attempt times out meanwhile, and the client retries.
+ *
+ * A KDC that is down, or does not know a server's principal, causes no failure while the cache has a valid ticket for
+ * that server. A server that rejects the ticket, or has no SASL, closes the client with `AUTH_FAILED`, unless another
+ * server resumes the session.
+ *
+ * The file krb5.conf determines the realm, and whether the host name is canonicalized through DNS.
  *
  * @throws InvalidArgumentError; UnsupportedError if the npm package `kerberos` cannot be loaded
  */

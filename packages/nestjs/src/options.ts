@@ -28,6 +28,8 @@ export interface QuorateModuleOptions extends ConnectOptions {
    *
    * After the HTTP server has closed, a `@WithLock()` call that is still waiting for its lock gets at most 1 s more,
    * and then rejects with AbortedError. That limit does not apply to a call made by a running locked method.
+   *
+   * A microservice ignores the signal's name in `app.close("SIGTERM")`, so it must use `enableShutdownHooks()`.
    */
   readonly shutdownTimeoutMs?: number | undefined;
   /** Default: Nest's `Logger`, with the context `Quorate`. `false` logs nothing. */

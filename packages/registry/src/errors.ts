@@ -10,9 +10,8 @@ export class InvalidEntryError extends InvalidValueError {
 /**
  * There is no instance to pick.
  *
- * The message says why: none is registered, or how many are disabled, invalid, unreadable or filtered out. It also says
- * if the view is stale. `service.waitFor({ atLeast: 1 })` waits for an instance. Ejection never causes this error,
- * because the view falls back to ejected instances.
+ * The message counts the instances that are disabled, invalid, unreadable or filtered out, and says if the view is
+ * stale. Ejection never causes this error. `service.waitFor()` waits for an instance.
  */
 export class NoInstanceError extends QuorateError {
   static override readonly name: string = "NoInstanceError";
@@ -25,6 +24,8 @@ export class NoInstanceError extends QuorateError {
 
 /**
  * A host name matches several services whose names are equal after URL normalization, and none of them matches exactly.
+ *
+ * Choose one with the dispatcher's `names` option.
  */
 export class AmbiguousNameError extends QuorateError {
   static override readonly name: string = "AmbiguousNameError";

@@ -70,8 +70,7 @@ class Task {
 /**
  * Creates a coordinator for node-cron, so that only one process executes each run of a `distributed` task.
  *
- * A claim never expires, so node-cron's `distributedLease` has no effect. node-cron skips a run if no server accepts
- * the claim.
+ * A claim never expires, so node-cron's `distributedLease` has no effect.
  *
  * @param path the parent znode of the tasks. `<path>/<task name>/state` holds a task's recent runs, which
  *   `readSchedule()` reads

@@ -100,11 +100,9 @@ export class Shards {
    * callback has stopped, or after `drainTimeoutMs`. Without that option, it waits at most 30 s for a callback of a lost
    * session.
    *
-   * A callback should run until its `shard.signal` aborts; errors that it throws after that are ignored. If it returns
-   * earlier, the shard stays with this member, and the callback runs again only after the shard moves or its lease is
-   * lost.
-   *
-   * An ignored error is logged as a warning, unless the abort caused it.
+   * A callback should run until its `shard.signal` aborts. An error that it throws after that is only logged as a
+   * warning, or ignored if the abort caused it. If the callback returns earlier, the shard stays with this member, and
+   * the callback runs again only after the shard moves or its lease is lost.
    *
    * @throws an error that a callback threw before its signal aborted, after all shards have been released, unless
    *   `onError` is `restart`; a permanent error such as NoAuthError; ClosedError; InvalidArgumentError if an option is

@@ -30,8 +30,7 @@ export interface ZooKeeperFixtures {
  * an assertion fails in a callback on a client of `zookeeper.connect()`. Does not work with `test.concurrent`.
  *
  * If a recipe that `beforeAll` started sets a watch only after a test has begun, the check reports that watch. Wait at
- * the end of `beforeAll` until the watch is set. If the check reports a session that a client abandoned during an
- * outage, call `server.expireSession(id)`.
+ * the end of `beforeAll` until the watch is set.
  *
  * In vitest, the check runs after the test's `afterEach()`, `aroundEach()` and `onTestFinished()` hooks, so those
  * hooks can close clients. If you replace the fixture `zookeeper` with one that closes after each test, the built-in

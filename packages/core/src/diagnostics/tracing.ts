@@ -4,7 +4,7 @@ import type { LeaseLostReason } from "../errors/client-errors.ts";
 
 /**
  * The message of the `quorate:operation` tracing channel. The channel adds `error` after a failure. It contains no data
- * or secrets.
+ * or secrets. Requests that set watches, and the creates of predicted directories, are not published.
  */
 export interface OperationTrace {
   /** The request's name in ZooKeeper's protocol, such as `getData`. A quorum sync is a `sync`. */
@@ -55,6 +55,7 @@ export interface LeaseTrace extends LeasedResource {
 }
 
 // Publishers check `hasSubscribers` first, so that an unused channel costs no allocation.
+// A channel costs nothing without subscribers, and never carries a znode's data. `callers.ts` has two more.
 export const operationChannel: TracingChannel = tracingChannel("quorate:operation");
 export const waitChannel: TracingChannel = tracingChannel("quorate:wait");
 export const leaseChannel: Channel = channel("quorate:lease");

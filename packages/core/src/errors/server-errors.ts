@@ -8,7 +8,20 @@ export interface ServerErrorDetails extends QuorateErrorDetails {
   readonly reason?: string | undefined;
 }
 
-/** The server responded with an error, and did not apply the operation. `code` is ZooKeeper's name for the error. */
+/**
+ * The server responded with an error, and did not apply the operation. `code` is ZooKeeper's name for the error.
+ *
+ * Some rare codes:
+ *
+ * - `REQUEST_TIMEOUT`, `OPERATION_TIMEOUT`, `SYSTEM_ERROR`, `RUNTIME_INCONSISTENCY`, `DATA_INCONSISTENCY`: a read met a
+ *   timeout or an internal error, whose cause is in the server's log. A write rejects with ConnectionLossError instead.
+ * - `MARSHALLING_ERROR`: the server could not decode the request, or is too old to know its type. See its log.
+ * - `SESSION_MOVED`: the client handles it. If it recurs, two processes use one session.
+ * - `EPHEMERAL_ON_LOCAL_SESSION`: the servers have `localSessionsEnabled=true`, and need
+ *   `localSessionsUpgradingEnabled=true`. A transaction gets `SESSION_EXPIRED` instead.
+ * - `API_ERROR`, `INVALID_CALLBACK`, `CLOSING`, `NOTHING`: no released server sends them to a correct client. Please
+ *   report them.
+ */
 export class ServerError extends QuorateError {
   static override readonly name: string = "ServerError";
   readonly code: string;
@@ -50,9 +63,8 @@ export class NoNodeError extends ServerError {
 /**
  * A znode already exists at this path.
  *
- * After a connection loss, your own earlier attempt may have created it. For a sequential znode, `protected: true` lets
- * the client recognize its own znode. From `queue.failed.retry()`, this code means that another item has the dead
- * letter's key: retry after that item has left the queue, or delete the dead letter.
+ * From `queue.failed.retry()`, it means that another item has the dead letter's key: retry after that item has left the
+ * queue, or delete the dead letter.
  */
 export class NodeExistsError extends ServerError {
   static override readonly name: string = "NodeExistsError";
@@ -94,12 +106,22 @@ export class NoAuthError extends ServerError {
   static override readonly name: string = "NoAuthError";
 }
 
-/** The server rejected a credential, or requires authentication. */
+/**
+ * The server rejected a credential, or requires authentication.
+ *
+ * `SESSION_CLOSED_REQUIRE_SASL_AUTH` means that the servers have `sessionRequireClientSASLAuth`, or
+ * `enforce.auth.enabled` with `enforce.auth.schemes`. Either `connect()` rejects, or the client closes after its first
+ * request. Pass an identity in the `auth` option.
+ */
 export class AuthFailedError extends ServerError {
   static override readonly name: string = "AuthFailedError";
 }
 
-/** The server rejected the ACL. */
+/**
+ * The server rejected the ACL.
+ *
+ * The ACL is empty, has an unknown scheme, or uses the `auth` scheme although the client has not authenticated.
+ */
 export class InvalidAclError extends ServerError {
   static override readonly name: string = "InvalidAclError";
 }
@@ -109,7 +131,12 @@ export class NoChildrenForEphemeralsError extends ServerError {
   static override readonly name: string = "NoChildrenForEphemeralsError";
 }
 
-/** A write was sent to a read-only server. */
+/**
+ * A write was sent to a read-only server.
+ *
+ * The server has lost its quorum. A client with `readOnly: true` stays connected to it until it finds a read-write
+ * server.
+ */
 export class NotReadOnlyError extends ServerError {
   static override readonly name: string = "NotReadOnlyError";
 }

@@ -18,10 +18,9 @@ const descriptor: PropertyDescriptor = {
  * `--json` does. The method is an own property that is not enumerable, so spreads and deep equality do not see it. A copy
  * of the result needs another call.
  *
- * In the JSON of a lease or a recipe's result, bytes are a string if they are valid UTF-8. Other bytes are base64, with
- * a field `encoding`. The command's `--json` uses the same form. A `data` field has `encoding` next to it. Any other
- * bytes become `{ data, encoding }`. `Buffer.from(data, encoding)` restores the bytes. A copy such as `{ ...result }`
- * keeps the raw bytes, which the codecs reject.
+ * Bytes are a string if they are valid UTF-8, and otherwise base64 with a field `encoding`. A `data` field has
+ * `encoding` next to it, and any other bytes become `{ data, encoding }`. `Buffer.from(data, encoding)` restores them.
+ * The codecs see the raw bytes and bigints, so storing a result needs a schema with `z.coerce.bigint()`.
  */
 export function withJson<Result extends object>(result: Result): Result {
   return Object.defineProperty(result, "toJSON", descriptor);

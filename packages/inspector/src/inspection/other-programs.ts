@@ -20,13 +20,13 @@ export interface HistoryHazard {
 }
 
 /**
- * Tells the command and the inspector whether a history at `path` can harm Spring or Kafka.
+ * Returns how a history at `path` can harm Spring or Kafka, if it can.
  *
- * A nested Spring property is a single value three or more levels below a znode named `config`. That znode may be in
- * the chroot. The check misses a property if its root has another name, or if its value looks like a document, such as
- * `a=b`. `quorate config set` and `quorate config edit` write such a property without a history or an author, and say
- * so. They do keep a history if the property's directory already has a history or a report. The inspector makes the
- * history optional. Neither tool uses the other path at which a `ConfigWatcher` can store its history.
+ * The check misses a nested Spring property if its root is not named `config`, or if its value looks like a document,
+ * such as `a=b`. `quorate config set` and `quorate config edit` write a recognized property without a history or an
+ * author, and say so, unless its directory already has a history or a report. The inspector makes the history optional.
+ * Neither tool uses the other path at which a `ConfigWatcher` can store its history, and a `ConfigWatcher` does not
+ * check at all.
  *
  * `--keep` forces a history, also in Kafka's `brokers/topics` and `brokers/ids`, and prints a warning with the command
  * that deletes it again. For Spring, that command deletes only the new history. It leaves an empty `.history`, which a
@@ -56,6 +56,8 @@ export async function historyHazardAt(
 /**
  * Recognizes a single value without a history in a directory of a Spring context. Spring would bind a history there as
  * more entries of a map. The name's extension does not count, because a logger's name can end in `.properties`.
+ *
+ * The value must be three or more levels below a znode named `config`, which may be in the chroot.
  */
 async function isSpringEntry(client: Client, path: string, text: string, options: CallOptions): Promise<boolean> {
   if (!/\/config\/[^/]+\/[^/]+\/./.test(`${chrootOf(client)}${path}`)) return false;
@@ -92,5 +94,9 @@ export const kafkaBrokerCounter: RegExp = /\/brokers\/seqid$/;
 export const kafkaNamesDirectory: RegExp =
   /\/(brokers\/topics|admin\/delete_topics|config\/topics|kafka-acl(-extended\/prefixed)?\/\w+)$/;
 
-/** Solr keeps a request in this queue while it works on it, which can take hours. */
+/**
+ * Solr keeps a request in this queue while it works on it, which can take hours.
+ *
+ * `quorate check` ignores this directory, and so does not notice if that queue is stuck.
+ */
 export const solrWorkDirectory: RegExp = /\/overseer\/collection-queue-work$/;

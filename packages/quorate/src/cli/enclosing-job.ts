@@ -2,7 +2,12 @@
 import { CommandError, ExitStatus } from "./exit-status.ts";
 import { safeLine } from "./safe-text.ts";
 
-/** The fencing token that this process has inherited for `path`. Its lease may have ended since. */
+/**
+ * The fencing token that this process has inherited for `path`. Its lease may have ended since.
+ *
+ * `QUORATE_PATH` and `QUORATE_FENCING_TOKEN` name only the innermost lock. A background command that should wait for
+ * its parent must unset `QUORATE_FENCING_TOKEN`.
+ */
 export function inheritedToken(path: string): bigint | undefined {
   const { QUORATE_PATH: held, QUORATE_FENCING_TOKEN: token = "" } = process.env;
   return held === path && /^\d+$/.test(token) ? BigInt(token) : undefined;

@@ -1,29 +1,11 @@
 import type { QuorateError } from "@quorate/core";
 
-/*
- * These commands differ from the table:
+/**
+ * The exit statuses, as documented in docs/operating/command.md.
  *
- * Command / Exception:
- * - `status`: exits with 1 if no server is reachable
- * - `doctor`: exits with 1 for unreachable servers, rejected credentials, and a missing or unreadable `--path`
- * - `schedule`, `queue work`: continue after a child fails, but exit with 125, 126 or 127 if it cannot start
- * - `queue work --until-idle`: exits with 1 if an attempt has failed
- * - `queue list`: exits with 0 for a missing path, because the servers delete an idle queue
- * - `leader`, `shards`: exit with 1 for a missing path
- *
- * A failed read or cleanup after a write does not fail the command. `delete --recursive`, `import`, `unlock`, `queue
- * retry` and `queue discard` write several znodes. After an error, their message says what was applied.
- *
- * A command that lists znodes or recipes, such as `tree` or `locks`, prints what it can read. If a znode is
- * unreadable, the command names it on stderr and exits with status 5, even if it found nothing. The unreadable znode
- * of a lock's contender or a shard's owner does not cause status 5, because the command can still count it. A list of
- * recipes stops at 100,000 znodes, with status 8.
- *
- * `check` and `doctor` also exit with 5 or 8 for an incomplete result, and report `"healthy": false`. If they find a
- * problem, they exit with 1 instead.
+ * A failed read or cleanup after a write does not fail a command. `delete --recursive`, `import`, `unlock`,
+ * `queue retry` and `queue discard` write several znodes, so their errors say what was applied.
  */
-
-/** The exit statuses, as documented in docs/operating/command.md. */
 export const ExitStatus = {
   ok: 0,
   /** A negative result: no quorum, no leader, or a failed check. */

@@ -21,7 +21,12 @@ export function addHealthOptions(command: Command, effect: string): Command {
     .option("--health-interval <duration>", "interval between health checks (default: 5s)", parseDuration);
 }
 
-/** @throws UsageError */
+/**
+ * A check must pass within 5 s. One failure removes the instance of `register`, or the candidate of `lead`. With
+ * `--again`, `lead` rejoins when the check passes.
+ *
+ * @throws UsageError
+ */
 export function healthCheckFrom({ healthUrl, healthInterval }: HealthOptions): HealthCheckOptions | undefined {
   return healthUrl === undefined ? undefined : { check: healthCheckOf(healthUrl), intervalMs: healthInterval };
 }
@@ -29,6 +34,10 @@ export function healthCheckFrom({ healthUrl, healthInterval }: HealthOptions): H
 /**
  * Returns a check that rejects unless a GET of the URL ends with a 2xx status. No error contains the URL, which may
  * have a password.
+ *
+ * The check follows redirects. A user and password in the URL are sent as basic authentication, and other users of the
+ * machine can see them in the arguments. Unlike a Kubernetes probe, the check verifies certificates;
+ * `NODE_EXTRA_CA_CERTS` adds trusted ones.
  *
  * @throws UsageError
  */

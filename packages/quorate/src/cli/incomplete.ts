@@ -12,6 +12,10 @@ export interface Unread {
 /**
  * Prints why a result is incomplete, and returns its exit status, or undefined for a complete result. That status
  * overrides a negative one, because the unread part may hold what the caller is looking for.
+ *
+ * The unreadable znode of a lock's contender or a shard's owner does not make a result incomplete, because the command
+ * can still count it. `check` and `doctor` report `"healthy": false` for an incomplete result, and a problem that they
+ * find still has status 1.
  */
 export function reportIncomplete(out: Output, { unreadable, truncated = false }: Unread): number | undefined {
   if (unreadable.length > 0) out.warn(noPermission(unreadable));

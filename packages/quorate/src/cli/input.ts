@@ -4,20 +4,6 @@ import { UsageError } from "./exit-status.ts";
 import type { Output } from "./output.ts";
 import { looksLikeData } from "./redact.ts";
 
-/*
- * Text input may be UTF-8, or UTF-16 with a byte order mark. Any input except certificates and keys may be gzipped.
- * The command converts text to UTF-8 and keeps its line endings. The exceptions are `set` and `create`, which store a
- * file's bytes unchanged. A script for `quorate shell` must be uncompressed UTF-8.
- *
- * Input is limited to 16 MiB. A configuration must also stay within the limits of its readers. An uncompressed export
- * may be larger: up to one eighth of the heap (`NODE_OPTIONS=--max-old-space-size=<MB>`), and at most 500 MiB.
- *
- * Put `--` before data that starts with a dash, or use `--file`.
- *
- * `set` and `config set` exit with status 2 if the file or stdin has only whitespace or a byte order mark. To erase a
- * znode, run `set` with `""` or `--null`.
- */
-
 export interface NamedBytes {
   /** For messages, such as `the key /etc/tls/key.pem`. */
   readonly name: string;
@@ -25,6 +11,10 @@ export interface NamedBytes {
   readonly bytes: Buffer;
 }
 
+/**
+ * Input is limited to 16 MiB. An uncompressed export may be larger: up to one eighth of the heap
+ * (`NODE_OPTIONS=--max-old-space-size=<MB>`), and at most 500 MiB.
+ */
 export interface InputLimit {
   readonly bytes: number;
   /** How to raise the limit, for the message. */
@@ -71,7 +61,14 @@ export interface DataOptions {
   readonly null?: true;
 }
 
-/** Returns the data to write, from the argument, `--file`, `--null` or stdin. @throws UsageError */
+/**
+ * Returns the data to write, from the argument, `--file`, `--null` or stdin.
+ *
+ * An argument that starts with a dash must follow `--`. `set` and `create` store a file's bytes unchanged. Other
+ * commands convert text to UTF-8, and keep its line endings.
+ *
+ * @throws UsageError
+ */
 export async function inputData(
   out: Output,
   argument: string | undefined,

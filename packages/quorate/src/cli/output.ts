@@ -7,15 +7,6 @@ import { stdoutClosed } from "./interrupt.ts";
 import { Progress, startWork, type Work } from "./progress.ts";
 import { safeLine } from "./safe-text.ts";
 
-/*
- * `NO_COLOR` and `FORCE_COLOR` control colour. Control characters are escaped. The exception is `get`, which writes
- * raw bytes if stdout is a file or pipe, or if you pass `--raw`.
- *
- * The commands that keep running, such as `lock` and `watch`, also print the library's warnings, even with `--quiet`.
- * They print the same line at most once a minute. With `--json`, they print these warnings only if stderr is a
- * terminal.
- */
-
 const lineFeed = 0x0a;
 const partLength = 8 * 1024;
 const repeatAfterMs = 60_000;
@@ -104,6 +95,8 @@ export class Output {
 
   /**
    * Prints a warning of the library in a long-running command, at most once a minute.
+   *
+   * It is printed even with `--quiet`.
    *
    * @param key identifies the repetitions of a warning whose text varies, such as the end of an outage
    */

@@ -22,6 +22,9 @@ const listed: readonly Kind[] = ["queue", "schedule", "leader"];
  * Rejects a path that belongs to another kind of recipe, or that is the parent of queues, schedules or elections. A
  * path passes if it is missing or unreadable, or is already in use as this kind.
  *
+ * `lock` also accepts a configuration or a counter. The check reads at most 200 znodes, and misses groups and idle
+ * recipes.
+ *
  * @throws CommandError with `status`
  */
 export async function checkRecipePath(

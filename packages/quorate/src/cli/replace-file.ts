@@ -6,6 +6,10 @@ import { dirname, isAbsolute } from "node:path";
  * Like `writeFile()`, but a full disk leaves a regular file as it was. Unlike a snapshot file, this file belongs to the
  * user, so it keeps its links, owner and mode. `mode` applies only to a new file. It needs space for both files, and a
  * killed process can leave its `.quorate-*.tmp`.
+ *
+ * It renames a temporary file, which drops the old file's ACL and extended attributes. It overwrites a file in place
+ * instead if the file has hard links, if a rename cannot replace it, or if its mode gives its group more permissions
+ * than other users, such as 640. A crash, an I/O error or a full copy-on-write file system can damage such a file.
  */
 export async function replaceFile(file: string, text: string, mode = 0o666): Promise<void> {
   const old = statSync(file, { throwIfNoEntry: false });

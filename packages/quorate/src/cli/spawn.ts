@@ -11,6 +11,8 @@ interface Resolver {
 /**
  * Like `spawn()`, but on Windows it also starts batch files, such as `npm`, and scripts with a `#!` line.
  *
+ * A built-in command of cmd.exe, such as `echo`, needs `cmd /c`.
+ *
  * @throws CommandError if the start fails immediately, or if an argument of a batch file contains a line break
  */
 export function spawnProgram(program: string, args: readonly string[], options: SpawnOptions): ChildProcess {
@@ -44,7 +46,11 @@ function spawnOnPlatform(program: string, args: readonly string[], options: Spaw
   return spawn([quoteForCmd(file), ...words].join(" "), { ...options, shell: true });
 }
 
-/** Starts an editor on a file. As in Git, `editor` is a shell command, so it may include arguments. */
+/**
+ * Starts an editor on a file. As in Git, `editor` is a shell command, so it may include arguments.
+ *
+ * Without `$VISUAL` or `$EDITOR`, `config edit` passes vi, or notepad on Windows.
+ */
 export function spawnEditor(editor: string, path: string): ChildProcess {
   if (process.platform !== "win32") return spawn("sh", ["-c", `${editor} "$@"`, editor, path], { stdio: "inherit" });
   // A path under "Program Files" is often set without quotes.

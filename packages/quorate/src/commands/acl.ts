@@ -4,23 +4,20 @@ import { optionalRead, serverCommand, setConnectedAction } from "../cli/command.
 import { parseVersion } from "../cli/option-values.ts";
 import { safeLine } from "../cli/safe-text.ts";
 
-/*
- * `acl --set` replaces the ACL of one znode.
- *
- * A configuration's history has copies of its text, so `acl --set` first gives that history and its entries the same
- * ACL. It does not find a history at a custom path.
+interface Options {
+  readonly set?: string;
+  readonly version?: number;
+}
+
+/**
+ * A configuration's history has copies of its text, so `--set` first gives that history and its entries the same ACL.
+ * It does not find a history at a custom path.
  *
  * - If the new ACL lets anyone read, a protected history entry keeps its old ACL, because an earlier text may have a
  *   secret. To publish an entry, run `acl --set` on it.
  * - An identity with the write or admin permission also gets the create and delete permissions on the history, because
  *   a write adds and removes entries.
  */
-
-interface Options {
-  readonly set?: string;
-  readonly version?: number;
-}
-
 export function acl(): Command {
   const command = serverCommand(
     {

@@ -20,6 +20,11 @@ interface Options {
 
 const host = "127.0.0.1";
 
+/**
+ * Without a child, `dev` uses the statuses 1 to 9. With a child, it still exits with 2 for invalid input.
+ *
+ * `--import` works like `import --overwrite --default-acl open --restart-numbers`.
+ */
 export function dev(): Command {
   const command = plainCommand({
     name: "dev",

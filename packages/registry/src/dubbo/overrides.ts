@@ -47,12 +47,11 @@ function isOwnAddress(host: string): boolean {
 /**
  * The parameters that the rules set for one provider.
  *
- * A rule's address and parameters select the providers. By the part of the rule, it applies to:
+ * Each part of a rule selects providers:
  *
  * - a host and a port: the provider at that address. The host `0.0.0.0` matches every host.
  * - `0.0.0.0`, or this machine's IP, without a port: all providers, as in Java.
- * - another host without a port: the providers on that host, unless `side=consumer`. Java consumers ignore such a rule,
- *   so give the port too.
+ * - another host without a port: the providers on that host, unless `side=consumer`.
  * - `group`, `version`: providers with exactly these values. A missing value matches only a missing value.
  * - `application`: that application's providers, unless `side=consumer`. All providers if it names your registry's
  *   `application`, unless `side=provider`.
@@ -61,7 +60,9 @@ function isOwnAddress(host: string): boolean {
  * If rules conflict, a rule for a particular host wins over one for `0.0.0.0`. Ties go to the higher `priority`, then
  * to a particular port, and then to the newer rule.
  *
- * No rule can enable a provider that has registered with `enabled=false`.
+ * In a rule, `enabled=false` turns off the rule, not the provider. No rule can enable a provider that has registered
+ * with `enabled=false`. Java consumers of Dubbo 3.2 ignore a rule for a Node.js provider if the rule has a `group` or
+ * `version`.
  *
  * @param application the consumer's application
  */

@@ -29,9 +29,8 @@ const inFlight = new WeakMap<Session, Map<string, Promise<boolean>>>();
  * Keeps an entry without Dubbo's payload out of a Dubbo application's directory. A client may be allowed only to
  * register, so a directory that cannot be read passes.
  *
- * If a Dubbo application's directory has one entry without Dubbo's payload, its Java consumers fail to start, or miss
- * later changes. `register()` and `quorate register` run this check once. It misses an application without running
- * instances. A Dubbo application that later takes the same name and base path fails until the other service stops.
+ * `register()` and `quorate register` run this check once, so it misses an application without running instances. A
+ * Dubbo application that later takes the same name and base path fails until the other service stops.
  *
  * @throws InvalidArgumentError if the directory belongs to a Dubbo application; AbortedError; ClosedError
  */

@@ -43,6 +43,8 @@ interface Probe {
  * is known, only one request at a time is passed to its origin. The waiting requests move to another instance if that
  * request finds a certificate for neither name or reaches undici's connect timeout, or if two requests get the same
  * error. Without another instance, they fail.
+ *
+ * The URL's name is tried first, also as the SNI. Later requests to the instance use the name that worked.
  */
 export class ServerNames {
   /** Whether an instance's last request verified the URL's name, and not the address. */

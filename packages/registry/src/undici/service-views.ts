@@ -45,7 +45,10 @@ export class ViewHold {
   }
 }
 
-/** The services that requests go to. Each is discovered at its first request, and may be closed while it is idle. */
+/**
+ * The services that requests go to. Each is discovered at its first request, and may be closed while it is idle, to
+ * limit memory. The next request then discovers the service again, without its earlier ejections.
+ */
 export class ServiceViews {
   readonly #options: ServiceViewsOptions;
   readonly #views = new Map<string, View>();

@@ -64,13 +64,11 @@ export interface BarrierRound {
  * `DistributedDoubleBarrier`: an ephemeral `<path>/<uuid>` for each member, and `<path>/ready`.
  *
  * Each instance is one member, in one round at a time. The data of `ready` and of `<path>` records who took part in a
- * round. Requires a driver with transactions. If all members of a round die, the next member to enter cleans up.
+ * round. Requires a driver with transactions. If all members of a round die, the next member to enter cleans up. Every
+ * member needs write permission for the barrier's znodes.
  *
- * Every member needs write permission for the barrier's znodes.
- *
- * Rounds with Curator or kazoo members have limitations. Those members end a round without a record: `leave()` then
- * lists the members that it did not see leave in `unknown`, and `lost` is empty. Curator members pass immediately if a
- * crashed round left `ready` behind; a Quorate member deletes that `ready` when it enters.
+ * In a round with Curator or kazoo members, `lost` can be empty: see `BarrierRound.unknown`. Curator members pass
+ * immediately if a crashed round left `ready` behind; a Quorate member deletes that `ready` when it enters.
  *
  * kazoo deletes `ready` when its first member leaves, and counts `ready` as a member. A Quorate member misses the round
  * if it is disconnected from before the round starts until that deletion.
@@ -113,7 +111,8 @@ export class DoubleBarrier {
    * Enters, and waits until `members` have entered. Keeps waiting across transient errors, session expiry and deletion
    * of its znode. An extra member that arrives during a round joins it immediately; one that arrives while a round is
    * ending waits for the next. If the call rejects for any reason, this member's znode is deleted in the background, at
-   * the latest when the session ends.
+   * the latest when the session ends. The others keep waiting, or see this member in `lost` if the round had just
+   * started.
    *
    * @throws CountMismatchError if the other members use a different `members`; TimeoutError, AbortedError;
    *   InvalidArgumentError if this instance is already inside or entering; UnsupportedError, before anything is sent,
@@ -145,7 +144,8 @@ export class DoubleBarrier {
 
   /**
    * Leaves, and waits until all members of the round have left or died. After a timeout or an abort this member has
-   * still left, but no longer waits for the others. Members leave one at a time, so a large round takes longer to end.
+   * still left, and the others see a normal departure. Members leave one at a time, so a large round takes longer to
+   * end.
    *
    * @throws LeaseLostError if this member was lost while inside, which the others see in `lost`; RoundUnknownError if
    *   the round's record is gone and members may have died; TimeoutError, AbortedError; InvalidArgumentError if it has

@@ -3,8 +3,8 @@ import { QuorateError } from "@quorate/core";
 /**
  * A double barrier's round has ended, but its record is gone, so members may have died. This member has left.
  *
- * Usually the servers have deleted the empty directory. The error's `members` has the ids of the members that may have
- * died. Treat the round as failed. This member can enter again.
+ * Usually the servers have deleted the empty directory before a slow member has read the record. This member can enter
+ * again.
  */
 export class RoundUnknownError extends QuorateError {
   static override readonly name: string = "RoundUnknownError";

@@ -4,7 +4,11 @@ import type { AtomicCounter, BlockOptions } from "../atomic-counter.ts";
 import { type CounterChange } from "../counter/change-batcher.ts";
 import { CounterDataError, CounterDigitsError } from "../counter/number-layout.ts";
 
-/** The counter of an `IdGenerator` was deleted, restored or set back, so its ids may have been handed out before. */
+/**
+ * The counter of an `IdGenerator` was deleted, restored or set back, so its ids may have been handed out before.
+ *
+ * Set the counter above every id in use, and create a new generator.
+ */
 export class CounterResetError extends QuorateError {
   static override readonly name: string = "CounterResetError";
   readonly code = "COUNTER_RESET";

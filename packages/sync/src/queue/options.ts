@@ -34,7 +34,7 @@ export interface QueueOptions<Value = unknown, Input = Value> {
    *
    * A claim counts as an attempt even if the consumer dies or loses its session before the callback starts. To other
    * processes, that failure looks like a crash in the job. A claim does not count if an abort, a timeout or
-   * `client.close()` kept the item from reaching your code.
+   * `client.close()` kept the item from reaching the caller.
    */
   readonly maxAttempts?: number | undefined;
   /**
@@ -62,7 +62,10 @@ export const queueOptions: OptionNames<QueueOptions> = defineOptions({
 });
 
 export interface PutOptions extends CallOptions {
-  /** An integer from -9999 to 9999. Items with a higher priority are delivered first. Default 0. */
+  /**
+   * An integer from -9999 to 9999. Items with a higher priority are delivered first. Within one priority the order is
+   * first in, first out, but only approximately when several consumers compete. Default 0.
+   */
   readonly priority?: number | undefined;
   /** The delay before the earliest delivery, in milliseconds on the server clock. At most ten years. Default 0. */
   readonly delayMs?: number | undefined;
@@ -104,9 +107,8 @@ export interface QueueRunOptions {
    */
   readonly itemTimeoutMs?: number | undefined;
   /**
-   * The delays before a failed item is delivered again. Default: from 1 second to 1 minute.
-   *
-   * The delay doubles with each attempt, within these limits.
+   * The delays before a failed item is delivered again. They double with each attempt. Default: from 1 second to
+   * 1 minute.
    */
   readonly backoff?: Backoff | undefined;
   /** Stops the loop. The items in flight finish first, and their signals do not abort. */

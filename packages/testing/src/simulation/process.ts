@@ -67,6 +67,9 @@ export class SimulatedProcess {
   /**
    * Steps the machine's wall clock to this far ahead of the true time; 0 corrects it. The offset survives restarts and
    * changes no timer.
+   *
+   * To test another date, pass `Date.parse("2026-03-29T00:00Z") - Date.now()` for each process and each server, before
+   * `world.run()`.
    */
   setClockOffset(offsetMs: number): void {
     checkClockOffset(offsetMs);

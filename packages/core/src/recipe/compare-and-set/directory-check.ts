@@ -17,6 +17,8 @@ const batchSize = 100;
  * Rejects a value that would replace a leader's proclamation, which shows that the znode is an election's container.
  *
  * @throws InvalidArgumentError
+ *
+ * If the value is written first, `proclaim()` rejects instead.
  */
 export function assertNotElection(path: string, node: Znode | undefined): void {
   if (node?.data == null || !mayHoldProclamation(node.stat)) return;
@@ -70,7 +72,12 @@ export async function assertPathKeepsValue(client: Client, path: string, options
   await assertKeepsValue(client, path, stat, options);
 }
 
-/** A znode that is not ephemeral and has never had children is taken to be persistent, so its ancestors stay too. */
+/**
+ * A znode that is not ephemeral and has never had children is taken to be persistent, so its ancestors stay too.
+ *
+ * It must be readable, and the znodes of a queue, a barrier or a lock do not count. A znode with a TTL looks persistent
+ * but expires, so a value above one is not protected.
+ */
 async function hasLastingDescendant(client: Client, path: string, options: CallOptions): Promise<boolean> {
   const children = (await ifReadable(client.children(path, options))) ?? [];
   const names = children.filter((name) => !isQueuePath(joinPath(path, name)));

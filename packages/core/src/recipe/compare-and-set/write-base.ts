@@ -66,16 +66,17 @@ export function isSameWrite(one: Stat | undefined, other: Stat | undefined): boo
  * not retry.
  *
  * Counters and shared values check the znode's `czxid` and `mzxid` immediately before each write, and start over if
- * either has changed. These are the ids of the transactions that created the znode and last modified it. The check
- * leaves three gaps:
+ * either has changed. The check leaves three gaps:
  *
- * - If the znode is recreated with the same version between the check and the write, the write replaces the new value,
- *   and the call rejects with a `ZnodeReplacedError`. The window is one round trip, plus the server's lag and the time
- *   that the write is queued.
+ * - If the znode is recreated with the same version between the check and the write, the call rejects with this error.
+ *   The window is one round trip, plus the server's lag and the time that the write is queued.
  * - If another object or process has read the `version` that you pass to `set()`, a shared value's `set()` cannot tell
  *   whether the znode was recreated since that read. Pass `version` and `mzxid` to `compareAndSet()` instead.
  * - Suppose that the first `increment()` creates the znode, and its response is lost. If the znode is deleted before
  *   the client can check, the client applies that write again.
+ *
+ * After this error, `outcome` is `"unknown"`. Check the stored value, and set it again if necessary. Do not retry the
+ * change.
  */
 export class ZnodeReplacedError extends QuorateError {
   static override readonly name: string = "ZnodeReplacedError";

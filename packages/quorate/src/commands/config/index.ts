@@ -5,23 +5,18 @@ import { configHistory, getConfig, watchConfig } from "./read.ts";
 import { configStatus } from "./rollout.ts";
 import { editConfig, rollbackConfig, setConfig } from "./write.ts";
 
-/*
- * `config set`, `edit` and `rollback` write a new version, and reject an ephemeral znode. With `--json`, they print
- * `path`, `version`, `mzxid`, `author` and `time`. Only `config get`, `watch` and `history` add the `text`. If a write
- * keeps no history because Spring or Kafka uses the path, the output also has `"history": false`.
+/**
+ * `set`, `edit` and `rollback` reject an ephemeral znode. With `--json`, they print `path`, `version`, `mzxid`,
+ * `author` and `time`, and `"history": false` if they keep no history because Spring or Kafka uses the path. Only
+ * `get`, `watch` and `history` add the `text`. `diff --json` prints `path`, `from`, `to`, `equal` and `diff`.
  *
- * `config get` fails with status 8 if the text does not parse. `--format text` prints it anyway.
+ * `history` and `rollback` also work for a deleted znode. A recreated znode repeats its version numbers, so `rollback`
+ * and `diff` also accept an mzxid, such as `0x1a4`. For a number that several versions have, they fail with status 2
+ * and list the mzxids.
  *
- * `config diff` compares two versions, or the current version with a file. `--json` prints `path`, `from`, `to`,
- * `equal` and `diff`.
- *
- * `config history` and `config rollback` also work for a deleted znode.
- *
- * A recreated znode repeats its version numbers. `config rollback` and `config diff` fail with status 2 if several
- * versions have the given number, and list their mzxids. Pass one of those mzxids instead of the version number, such
- * as `0x1a4`.
+ * With a connect string, `set --dry-run` makes the same checks as a real write, except for permissions and the
+ * request's exact size. Without one, it validates the document offline, as if the znode were new.
  */
-
 export function config(): Command {
   const command = new Command("config")
     .summary("Read, write, watch and roll back configuration")

@@ -10,32 +10,22 @@ import type { Run } from "../../cli/run.ts";
 import { safeLine } from "../../cli/safe-text.ts";
 import { assertUnambiguous } from "./validation.ts";
 
-/*
- * `--schema FILE` makes `config set`, `edit` and `rollback` validate the document with the module's default export, a
- * Standard Schema. An invalid document is not written, and the status is 2. The format `properties` needs the package
- * `dot-properties` installed next to `quorate`.
- *
- * `port = 80` is a number in TOML, but a string in properties. If a document can have either format, `--schema`
- * requires `--format`.
- *
- * The module is ESM or CommonJS. If Node.js cannot load a `.ts` file, use the compiled file, or install `tsx` and set
- * `NODE_OPTIONS=--import=tsx`. Loading and validation may each take 30 s. `quorate shell` loads a module once, so
- * restart the shell after you change the file.
- *
- * A warning names the keys that the schema neither reads nor returns, such as a misspelled key. If the schema first
- * copies its input, it reads every key, so the warning can miss a misspelled one.
- *
- * With `--connect` or `QUORATE_CONNECT`, `config set --dry-run` makes the same checks as a real write, except for
- * permissions and the request's exact size. Without a connect string, it validates the document offline, as if the
- * znode were new.
- */
-
 type Module = { readonly default?: Module } & Partial<Schema>;
 
 /** Validates the text as a `ConfigWatcher` with the schema would. `what` names the text. @throws UsageError */
 type Validator = (write: ConfigWrite, what: string) => Promise<void>;
 
-/** Runs the module, whose default export is the schema. @throws UsageError */
+/**
+ * Runs the module, whose default export is the schema.
+ *
+ * The module is ESM or CommonJS. `quorate shell` loads it once, so a changed file needs a new shell. The format
+ * `properties` needs the package `dot-properties` installed next to `quorate`.
+ *
+ * If the schema first copies its input, it reads every key, so the warning about ignored keys can miss a misspelled
+ * one.
+ *
+ * @throws UsageError
+ */
 export async function loadSchema(file: string | undefined, { out, signal }: Run): Promise<Validator | undefined> {
   if (file === undefined) return undefined;
   if (!existsSync(file)) throw new UsageError(`the schema ${file} does not exist`);

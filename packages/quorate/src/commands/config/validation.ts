@@ -13,39 +13,6 @@ import { CommandError, ExitStatus, UsageError } from "../../cli/exit-status.ts";
 import type { Output } from "../../cli/output.ts";
 import { safeLine } from "../../cli/safe-text.ts";
 
-/*
- * The `config` commands need to know a document's format, to check that it parses. Without `--format`, the first of
- * these that applies gives the format:
- *
- * 1. The extension of `--file`: `.json`, `.yaml`, `.yml`, `.toml` or `.properties`, in any case, optionally followed
- * by `.gz`.
- * 2. The same extensions in the znode's name.
- * 3. The shape of the stored text. Text that starts like JSON must be valid JSON. Lines such as `port = 80` are
- * validated as TOML.
- * 4. `json`, or `text` for a `.txt` name whose text does not start like JSON.
- *
- * `set` and `edit` fail with status 2 if the format would change, unless you pass `--format`. For example, `pool = 99`
- * is rejected for `app.yaml`, although YAML would read it as one string. JSON may replace YAML if it also parses as
- * YAML.
- *
- * `rollback` restores the stored bytes in any format. It validates them only with `--format` or `--schema`.
- *
- * Some unquoted YAML means one thing to Node.js and another to Java and Python, or loses its value. `config set` and
- * `config edit` fail with status 2 if the text adds any of these, and name the line. The inspector rejects them too.
- *
- * Text / Write instead:
- * - the values `yes`, `no`, `on` and `off`: `true` or `false`, or the word in quotes
- * - `10_000`, `0640`, `0o640`, `0b11`, `12:30`: a decimal number, or the text in quotes
- * - `1e6`, `1e-3`, `1.5e3`, `-.5`: `1.0e+6`, `1.0e-3`, `1.5e+3`, `-0.5`, or the text in quotes
- * - `2027-01-31`, with or without a time: the text in quotes
- * - `!word` or `&word` as a whole value: the text in quotes
- * - `{{ name }}`: the template's value
- * - both `404` and `"404"` as keys of one map: one of them
- *
- * Both commands also reject a TOML date that does not exist, such as `2027-02-30`. They accept an ambiguous value if
- * the stored document already has it at the same key. A rollback is never checked for ambiguous values.
- */
-
 /** The format of a stored document, for commands without `--format`. */
 export function detectFormat(path: string, text: string): ConfigFormat {
   return storedFormats(path, text)[0] ?? fallbackFormat(text, path);
@@ -109,6 +76,29 @@ export async function assertReadable(path: string, text: string, format: ConfigF
 }
 
 /**
+ * Without `--format`, the first of these that applies gives the format:
+ *
+ * 1. The extension of `--file`: `.json`, `.yaml`, `.yml`, `.toml` or `.properties`, in any case, optionally followed by
+ *    `.gz`.
+ * 2. The same extensions in the znode's name.
+ * 3. The shape of the stored text. Text that starts like JSON must be valid JSON. Lines such as `port = 80` are
+ *    validated as TOML.
+ * 4. `fallbackFormat()`.
+ *
+ * `pool = 99` counts as a change of format for `app.yaml`, although YAML would read it as one string.
+ *
+ * Unquoted YAML is ambiguous if it means one thing to Node.js and another to Java and Python, or loses its value:
+ *
+ * - the values `yes`, `no`, `on` and `off`
+ * - numbers such as `10_000`, `0640`, `0o640`, `0b11` and `12:30`
+ * - `1e6`, `1e-3`, `1.5e3` and `-.5`, unlike `1.0e+6`, `1.0e-3`, `1.5e+3` and `-0.5`
+ * - a date such as `2027-01-31`, with or without a time
+ * - `!word` or `&word` as a whole value, and `{{ name }}`
+ * - both `404` and `"404"` as keys of one map
+ *
+ * A TOML date that does not exist, such as `2027-02-30`, is rejected too. An ambiguous value passes if the stored
+ * document already has it at the same key. A rollback is never checked for ambiguous values.
+ *
  * @param what names the text in the message
  * @param isOffline whether the stored text is unknown
  * @throws UsageError if the text does not parse, adds an ambiguous value, or would change the configuration's format without `--format`

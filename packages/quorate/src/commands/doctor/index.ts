@@ -24,6 +24,7 @@ interface Options extends ConnectionOptions, CommonOptions {
   readonly adminPort: number;
 }
 
+/** Unreachable servers, rejected credentials, and a missing or unreadable `--path` are problems, with status 1. */
 export function doctor(): Command {
   const command = serverCommand(
     {

@@ -6,13 +6,6 @@ import type { Run } from "../../cli/run.ts";
 import { safeLine } from "../../cli/safe-text.ts";
 import { isoTime, timeOfDay, wallClockMs } from "../../cli/time.ts";
 
-/*
- * The servers delete the znodes of an idle queue, election or shard group, so a mistyped path looks like an idle one:
- * `--json` has `"exists": false`.
- *
- * `leader --watch` and `shards --watch` watch a subtree only if it has such a recipe when they start.
- */
-
 export type Connected = Pick<Run, "out" | "signal"> & { readonly client: Client };
 
 export type ItemOf<Kind extends Item["kind"]> = Extract<Item, { readonly kind: Kind }>;
@@ -41,6 +34,9 @@ export interface Found<Kind extends Item["kind"]> {
 /**
  * Finds the recipes below a path. Returns undefined if the path is such a recipe itself, or may be an idle one: the
  * servers delete the znodes of an idle recipe from the bottom up.
+ *
+ * So a mistyped path looks like an idle recipe, for which `--json` has `"exists": false`. The search stops at 100,000
+ * znodes, with status 8.
  */
 export async function findBelow<Kind extends Item["kind"]>(
   { client, out, signal }: Connected,
@@ -58,7 +54,11 @@ export async function findBelow<Kind extends Item["kind"]>(
   return { items, incomplete: reportIncomplete(out, scan) };
 }
 
-/** Prints one row for each recipe, or that there are none. */
+/**
+ * Prints one row for each recipe, or that there are none.
+ *
+ * If there are none, `queue list` and `schedule` exit with status 3, and `leader` and `shards` with 1.
+ */
 export async function printTable<Kind extends Item["kind"]>(
   { out }: Connected,
   path: string,
@@ -70,7 +70,11 @@ export async function printTable<Kind extends Item["kind"]>(
   await out.table(listing.head, rows);
 }
 
-/** Prints a line for each recipe below the path, and another whenever it changes or disappears, until Ctrl-C. */
+/**
+ * Prints a line for each recipe below the path, and another whenever it changes or disappears, until Ctrl-C.
+ *
+ * `leader --watch` and `shards --watch` watch a subtree only if it has such a recipe when they start.
+ */
 export async function watchBelow<Kind extends Item["kind"]>(
   { client, out, signal }: Connected,
   path: string,

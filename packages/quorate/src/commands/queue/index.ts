@@ -5,18 +5,13 @@ import { discardFailed, retryFailed } from "./dead-letters.ts";
 import { listQueue } from "./list.ts";
 import { putItems } from "./put.ts";
 
-/*
- * The `queue` commands treat items as JSON unless you pass `--format`. A missing or empty znode counts as an empty
- * queue.
+/**
+ * A missing or empty znode counts as an empty queue. `work --until-idle` exits with 1 if an attempt has failed.
  *
- * `queue retry` and `queue discard` act on dead letters, which you name by their job ids or item ids. They change
- * nothing if an id is ambiguous or does not name a dead letter.
- *
- * `retry --all` skips items whose key is taken, requeues the others, and exits with status 4. `--json` lists the
- * skipped items in `skipped`. The output omits `items` and `skipped` if the command cannot determine them after the
+ * `retry` and `discard` accept job ids or item ids, and change nothing if an id is ambiguous. `retry --all --json`
+ * lists the items whose key is taken in `skipped`. It omits `items` and `skipped` if it cannot determine them after the
  * retry.
  */
-
 export function queue(): Command {
   const command = new Command("queue")
     .summary("Add, process and inspect the items of a work queue")

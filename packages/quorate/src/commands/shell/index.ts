@@ -4,23 +4,22 @@ import { givenConnectionOptions } from "../../cli/common-options.ts";
 import type { ConnectionOptions } from "../../cli/connection.ts";
 import type { CommandGroup } from "../../cli/program.ts";
 
-/*
- * Quoting and comments work as in a POSIX shell, but there are no variables or pipes. `cd` sets the base of relative
- * paths. A script stops at its first failure.
- *
- * A lost session. If the shell's session is lost, the running command fails with status 6, and a script stops. At the
- * prompt, the next command opens a new session, without the identities that `addauth` added.
- *
- * History. Unless you pass `--no-history`, lines are saved in `~/.local/state/quorate/shell-history` (or under
- * `XDG_STATE_HOME`), which only you can read. Lines that may contain a secret, or that start with a space, are
- * omitted.
- */
-
 interface Options extends ConnectionOptions {
   readonly history: boolean;
 }
 
-/** @param groups the commands to offer in the shell */
+/**
+ * Quoting and comments work as in a POSIX shell, but there are no variables or pipes. `cd` sets the base of relative
+ * paths. A script must be uncompressed UTF-8.
+ *
+ * If the session is lost, the running command fails with status 6. At the prompt, the next command opens a new session,
+ * without the identities that `addauth` added.
+ *
+ * The history is `~/.local/state/quorate/shell-history` (or under `XDG_STATE_HOME`), which only its owner can read. It
+ * omits lines that may contain a secret, or that start with a space.
+ *
+ * @param groups the commands to offer in the shell
+ */
 export function shell(groups: readonly CommandGroup[]): Command {
   const command = serverCommand(
     {

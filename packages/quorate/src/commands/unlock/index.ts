@@ -3,17 +3,15 @@ import { serverCommand, setConnectedAction } from "../../cli/command.ts";
 import { parseDuration } from "../../cli/option-values.ts";
 import type { UnlockOptions } from "./unlock.ts";
 
-/*
- * The status is 1 if the path has no holder, and 3 if the servers have deleted the path of a free lock. The status is
- * 4 if the holders that `unlock` showed had left before it could act. After status 9, check the lock with `quorate
- * locks`.
- *
- * `delete --recursive` does not replace `unlock`: it fails with status 4 when the waiters rejoin.
- */
-
 /** Long enough for a holder that releases the lock as soon as it is asked. */
 const defaultWaitMs = 2000;
 
+/**
+ * The status is 3 if the servers have deleted the path of a free lock. After status 7, the request remains. After
+ * status 9, `quorate locks` shows the outcome. Without `--holder`, `--force` deletes all holders.
+ *
+ * `delete --recursive` does not replace this command: it fails with status 4 when the waiters rejoin.
+ */
 export function unlock(): Command {
   const command = serverCommand(
     {
