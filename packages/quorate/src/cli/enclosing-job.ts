@@ -6,7 +6,8 @@ import { safeLine } from "./safe-text.ts";
  * The fencing token that this process has inherited for `path`. Its lease may have ended since.
  *
  * `QUORATE_PATH` and `QUORATE_FENCING_TOKEN` name only the innermost lock. A background command that should wait for
- * its parent must unset `QUORATE_FENCING_TOKEN`.
+ * its parent must unset `QUORATE_FENCING_TOKEN`. With `-n` above 1, the inner command waits for another holder's
+ * permit.
  */
 export function inheritedToken(path: string): bigint | undefined {
   const { QUORATE_PATH: held, QUORATE_FENCING_TOKEN: token = "" } = process.env;

@@ -96,7 +96,7 @@ export class Output {
   /**
    * Prints a warning of the library in a long-running command, at most once a minute.
    *
-   * It is printed even with `--quiet`.
+   * It is printed even with `--quiet`. With `--json`, it is printed only if stderr is a terminal.
    *
    * @param key identifies the repetitions of a warning whose text varies, such as the end of an outage
    */

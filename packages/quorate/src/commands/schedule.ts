@@ -13,6 +13,7 @@ import { scheduleControls } from "./schedule-controls.ts";
 
 interface Options extends LeaseOptions, MisfirePolicy, Pick<ScheduleSpec, "cron" | "every" | "timeZone"> {}
 
+/** Continues after a child fails, but exits with 125, 126 or 127 if the child cannot start. */
 export function schedule(): Command {
   const command = serverCommand(
     {

@@ -85,7 +85,8 @@ export async function assertReadable(path: string, text: string, format: ConfigF
  *    validated as TOML.
  * 4. `fallbackFormat()`.
  *
- * `pool = 99` counts as a change of format for `app.yaml`, although YAML would read it as one string.
+ * `pool = 99` counts as a change of format for `app.yaml`, although YAML would read it as one string. JSON may replace
+ * YAML if it also parses as YAML.
  *
  * Unquoted YAML is ambiguous if it means one thing to Node.js and another to Java and Python, or loses its value:
  *

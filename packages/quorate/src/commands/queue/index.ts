@@ -7,6 +7,7 @@ import { putItems } from "./put.ts";
 
 /**
  * A missing or empty znode counts as an empty queue. `work --until-idle` exits with 1 if an attempt has failed.
+ * `work` exits with 125, 126 or 127 if its child cannot start.
  *
  * `retry` and `discard` accept job ids or item ids, and change nothing if an id is ambiguous. `retry --all --json`
  * lists the items whose key is taken in `skipped`. It omits `items` and `skipped` if it cannot determine them after the
