@@ -149,7 +149,7 @@ const printedPort = (stdout: string): URL => new URL(`http://127.0.0.1:${/port: 
 const savesFlag: Step = (_, running) =>
   eventually(async () => {
     const address = printedPort(running.stdout);
-    const version: unknown = await (await fetch(address)).json();
+    const { version } = (await (await fetch(address)).json()) as { version: unknown };
     const body = JSON.stringify({ flag: crypto.randomUUID(), on: true, version });
     expect((await fetch(address, { method: "POST", body })).status).toBe(200);
     return true;
