@@ -244,9 +244,10 @@ export const expiries: Readonly<Record<string, Expiry>> = {
   "docs/reference/leader.md#forward-a-request-to-the-leader": { ready: leaderResponds, continues: leaderResponds },
   "docs/recipes/liveness.md#clean-up-after-dead-members": keeps("/groups/gateways/", {
     ready: (stage) => stage.hasEphemerals("/leaders/cleanup/"),
-    continues: async ({ client }, running) => {
+    continues: async ({ client }) => {
       await client.create("/connections/gone");
-      await running.waitForOutput("cleaned up after gone");
+      // The sample prints nothing if the response to its delete is lost.
+      await eventually(async () => (await client.exists("/connections/gone")) === undefined);
       expect(await client.children("/connections")).toHaveLength(1);
     },
   }),
