@@ -41,4 +41,8 @@ async function rotate(path) {
     else if (!(error instanceof NoNodeError)) throw error;
   }
 }
-await rotate("/").finally(() => client.close());
+try {
+  await rotate("/");
+} finally {
+  await client.close();
+}
