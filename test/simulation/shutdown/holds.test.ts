@@ -111,6 +111,27 @@ describe("shutdown() waits for an item of take()", () => {
   };
   row("until its ack", 3_000, acks, { check: async (s) => expect(await queue(s).size()).toBe(0) });
 
+  for (const timeoutMs of [28_000, Number.POSITIVE_INFINITY]) {
+    const acksLate = async (s: Service): Promise<void> => {
+      const item = await (await s.queueOf(1)).take();
+      s.spawn(
+        s
+          .section(45_000)(item)
+          .then(() => item.ack()),
+      );
+    };
+    row(`of any age, with timeoutMs ${timeoutMs}`, 5_200, acksLate, {
+      timeoutMs,
+      afterMs: 40_000,
+      check: async (s) => expect(await queue(s).size()).toBe(0),
+    });
+    row(`for a limited time, with timeoutMs ${timeoutMs}`, 28_200, async (s) => (await s.queueOf(1)).take(), {
+      timeoutMs,
+      afterMs: 60_000,
+      warns: /still held: an item of queue \/q\. .* Ack or release each taken item/,
+    });
+  }
+
   for (const afterMs of [3_000, 3_005]) {
     const postpones = async (s: Service): Promise<void> => {
       const item = await (await s.queueOf(1)).take();
@@ -204,8 +225,6 @@ describe("shutdown() with close hooks", () => {
 });
 
 describe("shutdown() names, and does not wait for,", () => {
-  const old = { ...named, afterMs: 60_000 };
-  row("an old item", 200, async (s) => (await s.queueOf(1)).take(), { ...old, warns: /an item of queue \/q/ });
   for (const timeoutMs of [0, 800])
     row(`a hold beyond timeoutMs ${timeoutMs}`, timeoutMs + 10, hang, { ...named, timeoutMs });
 });

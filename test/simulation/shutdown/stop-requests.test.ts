@@ -183,7 +183,73 @@ describe.for<[string, (client: Client) => [job: Run, helper: Run]]>([
     withClients(async (one) => {
       expect(await runJob(one, 40_500, () => false)).toEqual({ status: "fulfilled", isComplete: true });
     }));
+
+  test("resolves if the helper has read its signal, but has returned before the shutdown", () =>
+    withClients(async (one) => {
+      const [job, helper] = create(one);
+      const running = job(async () => {
+        await helper(async ({ signal }) => signal.throwIfAborted());
+        await sleep(45_000);
+      });
+      const [{ status }] = await Promise.allSettled([running, sleep(40_000).then(() => one.shutdown())]);
+      expect(status).toBe("fulfilled");
+    }));
+
+  test("can be stopped by a close hook if only a helper that has returned has read the signal", () =>
+    withClients(async (one) => {
+      const [job, helper] = create(one);
+      const stop = new AbortController();
+      const running = job(async () => {
+        await helper(async ({ signal }) => signal.throwIfAborted());
+        await untilAborted(stop.signal);
+      });
+      await sleep(60_000);
+      const stopping = one.shutdown({ httpServers: [appWith(async () => stop.abort())] });
+      expect(await Promise.race([stopping, sleep(2_000).then(() => "waiting")])).toBeUndefined();
+      await running;
+    }));
 });
+
+test("a reentrant call resolves in a shutdown if only a later call of its owner has read the signal", () =>
+  withClients(async (one) => {
+    const mutex = reentrantMutex(one);
+    let siblings: PromiseSettledResult<unknown>[] = [];
+    const running = mutex.run(async () => {
+      await sleep(60_100);
+      siblings = await Promise.allSettled([mutex.run(() => sleep(1_000)), mutex.run(worker(async () => {}))]);
+    });
+    await Promise.allSettled([running, sleep(60_000).then(() => one.shutdown())]);
+    expect(siblings.map(({ status }) => status)).toEqual(["fulfilled", "rejected"]);
+  }));
+
+test("a nested lease that was released before a shutdown does not count when it is disposed of after it", () =>
+  withClients(async (one) => {
+    const mutex = reentrantMutex(one);
+    const running = mutex.run(async () => {
+      await using nested = await mutex.acquire();
+      nested.signal.throwIfAborted();
+      await nested.release();
+      await sleep(45_000);
+    });
+    const [{ status }] = await Promise.allSettled([running, sleep(40_000).then(() => one.shutdown())]);
+    expect(status).toBe("fulfilled");
+  }));
+
+test("the close hooks wait for a job whose reentrant helper is stopping", () =>
+  withClients(async (one) => {
+    const events: string[] = [];
+    const mutex = reentrantMutex(one);
+    const batch = async ({ signal }: Lease): Promise<void> => {
+      await Promise.race([sleep(2_000), untilAborted(signal)]);
+      if (signal.aborted) await sleep(500).then(() => events.push("saved"));
+    };
+    const running = mutex.run(async () => {
+      for (;;) await mutex.run(batch);
+    });
+    const httpServers = [appWith(async () => events.push("hook"))];
+    await Promise.allSettled([running, sleep(61_000).then(() => one.shutdown({ httpServers }))]);
+    expect(events).toEqual(["saved", "hook"]);
+  }));
 
 test("a reentrant last write resolves in a shutdown if only its caller reads the signal", () =>
   withClients(async (one) => {
