@@ -22,7 +22,7 @@ import { median, type Sample } from "./measure.ts";
 import { Host } from "./recipes/host.ts";
 
 /** The commit of the last release. */
-const lastRelease = "859f6bcc";
+const lastRelease = "21041996";
 const allowedLoss = 0.1;
 /** Excludes most of the JIT compiler's work from the measurement. */
 const warmUpRounds = 25;

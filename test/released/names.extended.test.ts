@@ -3,12 +3,12 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { typeErrors } from "../docs/compile.ts";
 
-/** The names that the user docs of the last release, 859f6bcc, import or present as the recipe toolkit. */
+/** The names that the user docs of the last release, 21041996, import or present as the recipe toolkit. */
 const documented = {
-  "@quorate/config": "Client ConfigTree ConfigWatcher",
+  "@quorate/config": "Client ConfigInvalidError ConfigTree ConfigWatcher",
   "@quorate/core": `
-    AbortedError BadVersionError Client connect ConnectionLossError creatorAcl digestAcl Lease LeaseLostError
-    NoAuthError NoNodeError Permission QuorateError Session TimeoutError znodePath`,
+    AbortedError BadVersionError Client connect ConnectionLossError creatorAcl digestAcl InvalidArgumentError
+    Lease LeaseLostError NoAuthError NodeExistsError NoNodeError Permission QuorateError Session TimeoutError znodePath`,
   "@quorate/core/recipe": `
     acquireLease CallOptions codecOf compareAndSet CompositeLease deleteOwnNode EphemeralNode Format ignoreNoNode
     InvalidValueError isConflict isPermanentError keepAlive Lease NodeLease readNewest retryAcrossSessions
