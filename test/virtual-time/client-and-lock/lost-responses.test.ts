@@ -258,7 +258,7 @@ describe("Mutex with a lost response", () => {
       expect(stat?.ephemeralOwner).toBe(client.session.id);
       expect(stat?.czxid).toBe(lease.fencingToken);
       lease.assertHeld();
-      await lease.transaction().set(path, "fenced").commit();
+      await lease.transaction().set(`${path}/${child}`, "fenced").commit();
       await lease.release();
       expect(await children(path)).toEqual([]);
     },

@@ -1,10 +1,10 @@
 import type { Stat } from "@quorate/protocol";
 import type { CallOptions } from "../../async/deadline.ts";
-import type { Client } from "../../client/client.ts";
 import { InvalidArgumentError } from "../../errors/client-errors.ts";
 import { throwNotApplied } from "../../errors/outcome.ts";
 import { NoAuthError, NoNodeError } from "../../errors/server-errors.ts";
 import { quorumRead } from "../../operations/quorum-read.ts";
+import type { ZnodeOperations } from "../../operations/znode-operations.ts";
 import type { Znode } from "../../operations/znode-types.ts";
 import { joinPath } from "../../znode/path.ts";
 import { proclamationHeaderBytes, tokenOfProclamation } from "../shared-layouts.ts";
@@ -34,7 +34,7 @@ function mayHoldProclamation(stat: Stat | undefined): boolean {
 }
 
 /** A stat does not show a container, but a znode that has had children and no data was created as a parent. */
-export function mayBeContainer(client: Client, path: string, stat: Stat | undefined): boolean {
+export function mayBeContainer(client: ZnodeOperations, path: string, stat: Stat | undefined): boolean {
   const isParent = stat?.version === 0 && stat.dataLength === 0 && stat.cversion !== 0;
   return isParent && path !== "/" && client.capabilities.has("containers");
 }
@@ -47,7 +47,7 @@ export function mayBeContainer(client: Client, path: string, stat: Stat | undefi
  * @throws InvalidArgumentError; the errors of a read, with `outcome: "not-applied"`
  */
 export async function assertKeepsValue(
-  client: Client,
+  client: ZnodeOperations,
   path: string,
   stat: Stat | undefined,
   { signal, timeoutMs }: CallOptions,
@@ -65,11 +65,22 @@ export async function assertKeepsValue(
 }
 
 /** Like `assertKeepsValue()`, for a caller that has not read the znode. A write needs no read permission. */
-export async function assertPathKeepsValue(client: Client, path: string, options: CallOptions): Promise<void> {
+export async function assertPathKeepsValue(client: ZnodeOperations, path: string, options: CallOptions): Promise<void> {
   const read = <T>(reading: Promise<T>): Promise<T | undefined> => ifReadable(reading).catch(throwNotApplied);
   const stat = await read(client.exists(path, options));
   if (mayHoldProclamation(stat)) assertNotElection(path, await read(client.get(path, options)));
   await assertKeepsValue(client, path, stat, options);
+}
+
+/** Like `assertPathKeepsValue()`, in one request for a znode that has a value. It transfers that value. */
+export async function readAndAssertKeepsValue(
+  client: ZnodeOperations,
+  path: string,
+  options: CallOptions,
+): Promise<void> {
+  const node = await ifReadable(client.get(path, options)).catch(throwNotApplied);
+  assertNotElection(path, node);
+  await assertKeepsValue(client, path, node?.stat, options);
 }
 
 /**
@@ -78,7 +89,7 @@ export async function assertPathKeepsValue(client: Client, path: string, options
  * It must be readable, and the znodes of a queue, a barrier or a lock do not count. A znode with a TTL looks persistent
  * but expires, so a value above one is not protected.
  */
-async function hasLastingDescendant(client: Client, path: string, options: CallOptions): Promise<boolean> {
+async function hasLastingDescendant(client: ZnodeOperations, path: string, options: CallOptions): Promise<boolean> {
   const children = (await ifReadable(client.children(path, options))) ?? [];
   const names = children.filter((name) => !isQueuePath(joinPath(path, name)));
   for (let start = 0; start < names.length; start += batchSize) {
@@ -98,7 +109,7 @@ async function hasLastingDescendant(client: Client, path: string, options: CallO
 }
 
 /** A znode without read permission counts as lasting, as its stat suggests. */
-function hasLastingData(client: Client, path: string, options: CallOptions): Promise<boolean> {
+function hasLastingData(client: ZnodeOperations, path: string, options: CallOptions): Promise<boolean> {
   return client.get(path, options).then(
     ({ data }) => !hasTemporaryData(path, data),
     (error: unknown) => {
