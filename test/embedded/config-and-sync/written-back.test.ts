@@ -31,6 +31,7 @@ class Password {
 }
 
 const seconds = z.number().transform((value) => value * 1_000);
+const unlimited = (limit: z.ZodType): z.ZodType => limit.transform((value) => value ?? undefined);
 const password = z.string().transform((text) => new Password(text));
 const url = z.string().transform((text) => new URL(text));
 
@@ -70,6 +71,11 @@ describe.each<[string, (path: string, schema: z.ZodType<object>) => Promise<unkn
 
   test.each<[string, z.ZodType, unknown]>([
     ["a converted number", seconds, 5],
+    [
+      "a null that became undefined and would be read as the default",
+      unlimited(z.number().nullable().default(5)),
+      null,
+    ],
     ["a converted number in a list", z.array(z.object({ ttl: seconds })), [{ ttl: 5 }]],
     ["a list whose output overlaps its stored items", z.array(seconds), [1, 1_000]],
     ["a wrapped password that is the schema's default", z.string().default("example").pipe(password), undefined],
@@ -113,6 +119,14 @@ test.each(["invalid", "deleted"])("set() rejects the last valid output if the zn
   await expect(shared.set({ ...value })).rejects.toThrow(/ttl.*edit\(\)/);
   await shared.set({ ttl: 6 });
   expect(await storedAt(path)).toEqual({ ttl: 6 });
+});
+
+test("set() drops a null that became undefined if readers get undefined again", async () => {
+  await client.create("/unlimited", '{"limit":null,"pool":1}');
+  const schema: z.ZodType<object> = z.object({ limit: unlimited(z.number().nullish()), pool: z.number() });
+  const shared = new SharedValue(client, "/unlimited", { schema });
+  await shared.set({ ...(await shared.get()).value, pool: 2 });
+  expect(await storedAt("/unlimited")).toEqual({ pool: 2 });
 });
 
 test("a password in the result of a write is written as its text", async () => {
