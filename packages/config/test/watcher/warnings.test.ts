@@ -97,7 +97,7 @@ test.each([
 
 test.each([
   ['{"size": "hunter2"}', "is invalid: size: "],
-  ["hunter2", "is not valid JSON"],
+  ["hunter2", "is not valid JSON (line 1, column 1)"],
 ])("a logger that writes JSON receives the first issue of the change %s in the message", async (text, problem) => {
   await client.create("/app", '{"size": 1}');
   await using config = await ConfigWatcher.open(client, "/app", { schema: z.object({ size: z.number() }) });

@@ -35,11 +35,18 @@ describe("built-in codecs", () => {
     ]);
   });
 
-  test("json reports a syntax error without quoting the data", async () => {
-    const result = await format("json").read(Buffer.from('{"a": hunter2}'));
-    expect(result).toMatchObject({ kind: "invalid", reason: "undecodable" });
-    expect(JSON.stringify(result)).toContain("is not valid JSON");
-    expect(JSON.stringify(result)).not.toContain("hunter2");
+  test.each([
+    ["an unquoted string", '{"a": hunter2}', "line 1, column 7"],
+    ["a trailing comma", '{\r\n  "a": "hunter2",\r\n}', "line 3, column 1"],
+    ["an error after a byte order mark", "\uFEFF{]", "line 1, column 2"],
+    ["100,000 unclosed lists", "[".repeat(100_000), "line 1, column 100001"],
+    ["an unclosed string of 1 MB", `"${"a".repeat(1_000_000)}`, "line 1, column 1000002"],
+  ])("json reports the position of %s without quoting the data", async (_name, text, position) => {
+    expect(await format("json").read(Buffer.from(text))).toEqual({
+      kind: "invalid",
+      reason: "undecodable",
+      issues: [{ message: `is not valid JSON (${position})`, path: [] }],
+    });
   });
 
   test.each<BuiltInCodecName>(["json", "text"])("%s rejects invalid UTF-8", async (codec) => {

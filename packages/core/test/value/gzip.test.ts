@@ -23,7 +23,7 @@ describe("Format with gzip data", () => {
     const bomb = zipped(Buffer.alloc(100 * 1024 * 1024, " "));
     expect(reasonOf(bomb)).toEqual(invalid("decompresses to more than 16777216 bytes"));
     expect(json.packedLike(bomb, Buffer.from("1"))).toEqual(zipped("1"));
-    expect(reasonOf(zipped("{"))).toEqual(invalid("is not valid JSON"));
+    expect(reasonOf(zipped("{"))).toEqual(invalid("is not valid JSON (line 1, column 2)"));
   });
 
   it("packedLike() compresses new data, and returns the old bytes if the content is unchanged", () => {

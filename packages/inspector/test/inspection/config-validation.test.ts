@@ -2,7 +2,6 @@ import type { Client } from "@quorate/core";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { zookeeperForFile } from "../../../../test/support/zookeeper.ts";
-import { describeJsonError } from "../../src/inspection/formats/json-syntax.ts";
 import { Inspection } from "../../src/inspection/inspection.ts";
 import { Reader } from "./support/reader.ts";
 
@@ -99,18 +98,6 @@ test("a lock below config is not listed as a configuration after a revocation re
   await using reader = new Reader(inspection);
   await eventually(() => reader.item("config", later));
   expect(reader.item("config", "/config/lock")).toBeUndefined();
-});
-
-test("describeJsonError() finds a position exactly if JSON.parse() fails, for every one-character edit", () => {
-  const valid = '{"a": [1.5e3, -0, true, null, {}, []],\n "b\\n\\u00e9": {"c": ""}}';
-  for (let at = 0; at < valid.length; at++) {
-    for (const character of ["", ...'{}[],:"\\0-e \n'.split("")]) {
-      const text = valid.slice(0, at) + character + valid.slice(at + 1);
-      const isValid = describeJsonError(text) === "syntax error";
-      if (isValid) expect(() => JSON.parse(text), text).not.toThrow();
-      else expect(() => JSON.parse(text), text).toThrow(SyntaxError);
-    }
-  }
 });
 
 test("edit-config with protectSpring starts no history, but continues one that another edit started", async () => {

@@ -46,7 +46,7 @@ describe("failed.list() returns the reason", () => {
     await queue.put("last");
     await taken(queue);
     expect(await queue.failed.list()).toMatchObject([
-      { isValid: false, reason: "the item is invalid: its data is not valid JSON" },
+      { isValid: false, reason: "the item is invalid: its data is not valid JSON (line 1, column 2)" },
       { value: "abandoned", reason: expect.stringContaining("consumer may have died") },
     ]);
   });

@@ -1,5 +1,4 @@
-import { LimitError, parseJson } from "@quorate/core/internal";
-import { describeJsonError } from "@quorate/inspector/parts";
+import { describeJsonError, LimitError, parseJson } from "@quorate/core/internal";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { awaitWrite, serverCommand, setConnectedAction } from "../../cli/command.ts";
 import { UsageError } from "../../cli/exit-status.ts";

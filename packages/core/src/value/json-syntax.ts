@@ -1,5 +1,3 @@
-import type { TextPosition } from "../../view.ts";
-
 /** The first syntax error in a string. `reason` never quotes the string, which may contain secrets. */
 interface SyntaxIssue {
   readonly reason: string;
@@ -14,7 +12,8 @@ const escapeSequence = /\\(?:["\\/bfnrt]|u[\da-fA-F]{4})/y;
 /** A syntax error, with its position if that is known. */
 export interface LocatedIssue {
   readonly reason: string;
-  readonly position?: TextPosition | undefined;
+  /** Lines and columns start at 1. */
+  readonly position?: { readonly line: number; readonly column: number } | undefined;
 }
 
 /** Finds why `JSON.parse()` rejects a string. Its own messages quote the string, and often lack a position. */
