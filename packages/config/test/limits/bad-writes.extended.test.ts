@@ -171,7 +171,9 @@ test("ConfigTree keeps updating after circular YAML", async () => {
 
 test("changesBetween() reports a single change if the full list would take too much memory", () => {
   const after: unknown = JSON.parse(json["keys at 900 levels"](10_000));
-  expect(changesBetween({}, after).map(({ type, path: keys }) => [type, keys])).toEqual([["changed", []]]);
+  expect(changesBetween({}, after, new WeakMap()).map(({ type, path: keys }) => [type, keys])).toEqual([
+    ["changed", []],
+  ]);
 });
 
 test("history() lists older versions without values beyond the size limit, and rollback() restores them", async () => {

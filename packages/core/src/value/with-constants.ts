@@ -1,7 +1,8 @@
-import { type Copies, constants, copied, hasSymbolKeys, isRecord, isReference, isShared, needsCopy } from "./values.ts";
+import { freezeAsConstant, isConstant } from "./constant.ts";
+import { type Copies, copied, hasSymbolKeys, isRecord, isReference, isShared, needsCopy } from "./values.ts";
 
 /**
- * A frozen copy whose parts of plain data are `constants`.
+ * A frozen copy whose parts of plain data are constants: see `isConstant()`.
  *
  * @param previous an earlier result. The copy shares those of its constants that equal the value's part at the same path.
  */
@@ -12,8 +13,7 @@ export function withConstants<T>(value: T, previous?: unknown): T {
 }
 
 function freezeAndMark(copy: object): object {
-  if (!hasSymbolKeys(copy) && !Object.values(copy).some(needsCopy)) constants.add(copy);
-  return Object.freeze(copy);
+  return hasSymbolKeys(copy) || Object.values(copy).some(needsCopy) ? Object.freeze(copy) : freezeAsConstant(copy);
 }
 
 /**
@@ -23,11 +23,11 @@ function freezeAndMark(copy: object): object {
  */
 function matchParts(value: unknown, previous: unknown, known: Copies, used: Set<object>): boolean {
   if (!isReference(value) || !isReference(previous)) return Object.is(value, previous);
-  if (value === previous) return constants.has(value);
+  if (value === previous) return isConstant(value);
   if (known.has(value)) return known.get(value) === previous;
   if (Object.getPrototypeOf(value) !== Object.getPrototypeOf(previous) || isShared(previous)) return false;
   known.set(value, undefined);
-  let isEqual = constants.has(previous);
+  let isEqual = isConstant(previous);
   // The loops continue after a difference, because later parts may be equal.
   if (Array.isArray(value) && Array.isArray(previous)) {
     isEqual &&= value.length === previous.length;
