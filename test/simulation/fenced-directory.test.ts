@@ -54,9 +54,13 @@ async function lockBelowValue(connectString: string) {
 
 test("commits that set a znode above the lock apply in call order, before a later release()", () =>
   simulate({ seed: 1, runs: 5 }, async (world) => {
-    const { client, lease } = await lockBelowValue(world.ensemble({ members: 1 }).connectString);
+    const client = await connect(world.ensemble({ members: 1 }).connectString);
+    await client.create("/export", "0");
+    // The check of /export/jobs takes longer, because it has to find this descendant.
+    await client.create("/export/jobs/kept", "x", { parents: true });
+    const lease = await new Mutex(client, "/export/jobs/lock").acquire();
     await Promise.all([
-      lease.transaction().set("/export", "1").commit({ timeoutMs: 5_000 }),
+      lease.transaction().set("/export/jobs", "1").set("/export", "1").commit({ timeoutMs: 5_000 }),
       lease.transaction().set("/export", "2").commit(),
       lease.release(),
     ]);
