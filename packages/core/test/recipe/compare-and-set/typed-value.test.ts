@@ -1,7 +1,11 @@
 import { expect, test } from "vitest";
+import { flushMicrotasks } from "../../../../../test/support/fake/turns.ts";
 import { InvalidValueError, TypedValue } from "../../../src/recipe/compare-and-set/typed-value.ts";
 import { builtInCodecs } from "../../../src/value/codecs.ts";
 import { Format } from "../../../src/value/format.ts";
+import { clientForEach } from "../../support/client-for-each.ts";
+
+const opened = clientForEach();
 
 class InvalidError extends InvalidValueError {
   readonly code = "SHARED_VALUE_INVALID";
@@ -14,4 +18,17 @@ test("TypedValue reads its fallback, encodes a value, and builds the recipe's er
   expect(await typed.encode(1, "set")).toMatchObject({ data: Buffer.from("1"), value: 1 });
   const error = typed.invalidError("the value is invalid", { kind: "invalid", reason: "schema", issues: [] }, "set");
   expect(error).toMatchObject({ message: "set /a: the value is invalid", reason: "schema" });
+});
+
+test("change() starts after the client's earlier change of the znode, also through another TypedValue", async () => {
+  const options = { format: new Format(builtInCodecs.json), InvalidError };
+  const steps: string[] = [];
+  const change = (name: string): Promise<number> =>
+    new TypedValue(opened.client, "/a", options).change("set", {}, async () => {
+      steps.push(`${name} starts`);
+      await flushMicrotasks();
+      return steps.push(`${name} ends`);
+    });
+  await Promise.all([change("first"), change("second")]);
+  expect(steps).toEqual(["first starts", "first ends", "second starts", "second ends"]);
 });
