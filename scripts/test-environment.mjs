@@ -14,7 +14,7 @@ import { prepareImage } from "./environment/image.mjs";
 import { prepareKerberos } from "./environment/kerberos.mjs";
 import { removeLeftovers } from "./environment/leftovers.mjs";
 import { installPeers } from "./environment/peers.mjs";
-import { installPostgres } from "./environment/postgresql.mjs";
+import { installPgBouncer, installPostgres } from "./environment/postgresql.mjs";
 import { preparePromtool } from "./environment/promtool.mjs";
 import { prepareReleases } from "./environment/releases.mjs";
 import { EnvironmentError, log } from "./environment/shell.mjs";
@@ -26,6 +26,7 @@ async function up() {
     Object.assign(environment, await prepareReleases());
     await installPeers();
     await installPostgres();
+    await installPgBouncer();
     await preparePromtool();
     await prepareKerberos();
   }

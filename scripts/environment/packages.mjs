@@ -46,9 +46,9 @@ export function isInstalled(need) {
 
 const isRoot = process.getuid?.() === 0;
 
-/** @param {readonly string[]} args @param {{ show?: boolean }} [options] */
-function aptGet(args, options) {
-  const command = ["DEBIAN_FRONTEND=noninteractive", "apt-get", ...args];
+/** @param {readonly string[]} args a program and its arguments @param {{ show?: boolean }} [options] */
+function runAsRoot(args, options) {
+  const command = ["DEBIAN_FRONTEND=noninteractive", ...args];
   return isRoot ? run("env", command, options) : run("sudo", ["--non-interactive", "env", ...command], options);
 }
 
@@ -65,9 +65,19 @@ export async function install(needs, purpose) {
     throw new EnvironmentError(`${purpose}. On Debian or Ubuntu, as root: ${command}`);
   }
   log(`installing ${packages.join(" ")}`);
-  await aptGet(["update", "-qq"], { show: true });
-  const result = await aptGet(["install", "-y", "-qq", "--no-install-recommends", ...packages]);
+  await runAsRoot(["apt-get", "update", "-qq"], { show: true });
+  const result = await runAsRoot(["apt-get", "install", "-y", "-qq", "--no-install-recommends", ...packages]);
   if (!result.ok) throw new EnvironmentError(`${command} failed:\n${result.stderr.trim()}`);
+}
+
+/**
+ * Stops a service that its package has started, and keeps it from starting at boot.
+ * @param {string} name
+ */
+export async function disableService(name) {
+  const stopped = await runAsRoot(["/usr/sbin/invoke-rc.d", name, "stop"]);
+  const disabled = await runAsRoot(["/usr/sbin/update-rc.d", name, "disable"]);
+  if (!stopped.ok || !disabled.ok) log(`could not disable the service ${name}, which the tests do not use`);
 }
 
 export async function installDocker() {

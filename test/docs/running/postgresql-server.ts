@@ -6,7 +6,8 @@ import { type AddressInfo, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { findPostgres } from "../../../scripts/environment/postgresql.mjs";
+import { findPgBouncer, findPostgres } from "../../../scripts/environment/postgresql.mjs";
+import { RunningProcess } from "../../support/process/running-process.ts";
 
 export interface PostgresServer extends AsyncDisposable {
   readonly url: string;
@@ -14,7 +15,7 @@ export interface PostgresServer extends AsyncDisposable {
   query(sql: string): Promise<string>;
 }
 
-/** PostgreSQL does not run as root, so root runs it as the user `nobody`. */
+/** PostgreSQL and PgBouncer do not run as root, so root runs them as the user `nobody`. */
 const user = process.getuid?.() === 0 ? { uid: 65_534, gid: 65_534 } : undefined;
 
 /** Starts a PostgreSQL server on loopback, with its data in a temporary directory. */
@@ -50,7 +51,43 @@ export async function startPostgres(): Promise<PostgresServer> {
   }
 }
 
-/** PostgreSQL does not accept port 0. */
+export interface PgBouncer extends AsyncDisposable {
+  readonly url: string;
+}
+
+/** Starts PgBouncer on loopback, in transaction mode, in front of this server. */
+export async function startPgBouncer(server: PostgresServer): Promise<PgBouncer> {
+  const program = findPgBouncer();
+  if (program === undefined) throw new Error("PgBouncer is missing: run node scripts/test-environment.mjs up");
+  const cwd = await mkdtemp(join(tmpdir(), "quorate-pgbouncer-"));
+  const url = new URL(server.url);
+  const databases = `[databases]\npostgres = host=127.0.0.1 port=${url.port}`;
+  url.port = String(await freePort());
+  const settings = [
+    `${databases}\n[pgbouncer]\npool_mode = transaction`,
+    `listen_addr = 127.0.0.1\nlisten_port = ${url.port}\nunix_socket_dir =`,
+    "auth_type = plain\nauth_file = users\n",
+  ];
+  await writeFile(join(cwd, "pgbouncer.ini"), settings.join("\n"));
+  await writeFile(join(cwd, "users"), `"${url.username}" "${url.password}"\n`);
+  if (user !== undefined) await chown(cwd, user.uid, user.gid);
+  const running = new RunningProcess(program, [...(user === undefined ? [] : ["--user=nobody"]), "pgbouncer.ini"], {
+    cwd,
+  });
+  const stop = async (): Promise<void> => {
+    await running[Symbol.asyncDispose]();
+    await rm(cwd, { recursive: true, force: true });
+  };
+  try {
+    await running.waitForOutput("process up");
+    return { url: url.href, [Symbol.asyncDispose]: stop };
+  } catch (error) {
+    await stop();
+    throw error;
+  }
+}
+
+/** PostgreSQL and PgBouncer do not accept port 0. */
 async function freePort(): Promise<number> {
   const server = createServer().listen(0, "127.0.0.1");
   await once(server, "listening");

@@ -7,7 +7,8 @@ import { eventually } from "../../support/eventually.ts";
 import type { RunningProcess } from "../../support/process/running-process.ts";
 import { CompiledBlocks } from "../compile.ts";
 import { codeBlock } from "../documents.ts";
-import { type PostgresServer, startPostgres } from "./postgresql-server.ts";
+import { type PgBouncer, type PostgresServer, startPgBouncer, startPostgres } from "./postgresql-server.ts";
+import type { Scene } from "./scenes.ts";
 import { Stage } from "./stage.ts";
 import { startBlock } from "./start-block.ts";
 
@@ -17,11 +18,13 @@ const block = codeBlock(name);
 const path = "examples/nightly-job/src/database.ts";
 const nightlyJob = { path, name: path, line: 1, code: await readFile(path, "utf8") };
 let database: PostgresServer;
+let pgBouncer: PgBouncer;
 const compiled = new CompiledBlocks([block, nightlyJob]);
-const scene = { env: () => ({ DATABASE_URL: database.url }) };
+const sceneWith = (url: string): Scene => ({ env: () => ({ DATABASE_URL: url }) });
 
 beforeAll(async () => {
   database = await startPostgres();
+  pgBouncer = await startPgBouncer(database);
 });
 
 beforeEach(async () => {
@@ -30,6 +33,7 @@ beforeEach(async () => {
 
 afterAll(async () => {
   compiled[Symbol.dispose]();
+  await pgBouncer[Symbol.asyncDispose]();
   await database[Symbol.asyncDispose]();
 });
 
@@ -43,6 +47,7 @@ const closeConnections = (): Promise<string> =>
 /** A holder calls this service between its read and its write, and the test decides when it responds. */
 async function serveInterest(
   stage: Stage,
+  url = database.url,
 ): Promise<{ responses: ServerResponse[]; start: (change?: (code: string) => string) => Promise<RunningProcess> }> {
   const responses: ServerResponse[] = [];
   const service = createServer((_request, response) => responses.push(response)).listen(0, "127.0.0.1");
@@ -54,7 +59,8 @@ async function serveInterest(
     code.replace("https://example.org", address).replace("timeout(10_000)", "timeout(300_000)");
   return {
     responses,
-    start: (change = (code) => code) => startBlock(compiled.fileOf(block), scene, stage, (code) => change(edit(code))),
+    start: (change = (code) => code) =>
+      startBlock(compiled.fileOf(block), sceneWith(url), stage, (code) => change(edit(code))),
   };
 }
 
@@ -87,20 +93,11 @@ test("the PostgreSQL example rejects a frozen holder's write between the next ho
   expect(await database.query("SELECT balance, token FROM accounts")).toBe("110|1000000000000000");
 });
 
-test("the PostgreSQL example lets the next holder write if a holder freezes before its commit", async () => {
+test("the PostgreSQL example lets the next holder write through PgBouncer if a holder freezes before its commit", async () => {
   await using stage = await Stage.open();
-  const { responses, start } = await serveInterest(stage);
-  // The transaction that the page advises for writes to other rows.
-  const begin = `const connection = await database.connect();
-    connection.on("error", (error) => console.error(error.message));
-    await connection.query("BEGIN");
-    const written = await connection.query(`;
-  const commit = `process.kill(process.pid, "SIGSTOP");
-    await connection.query("COMMIT").catch(() => console.log("not committed")).finally(() => connection.release());
-    if (written.rowCount`;
-  await using frozen = await start((code) =>
-    code.replace("const written = await database.query(", begin).replace("if (written.rowCount", commit),
-  );
+  const { responses, start } = await serveInterest(stage, pgBouncer.url);
+  const commit = 'await connection.query("COMMIT")';
+  await using frozen = await start((code) => code.replace(commit, `process.kill(process.pid, "SIGSTOP"); ${commit}`));
   (await eventually(() => responses[0])).end('{"interest":1}');
   // An uncommitted update sets the row's xmax.
   await eventually(async () => expect(await database.query("SELECT xmax::text <> '0' FROM accounts")).toBe("t"));
@@ -111,9 +108,37 @@ test("the PostgreSQL example lets the next holder write if a holder freezes befo
   expect(await next.result).toEqual({ status: 0, stdout: "", stderr: "" });
 
   frozen.kill("SIGCONT");
-  expect(await frozen.result).toMatchObject({ stdout: expect.stringContaining("not committed") });
+  expect(await frozen.result).toMatchObject({ status: 1 });
   expect(await balance()).toBe("110");
 });
+
+test.for([
+  { route: "a direct connection", url: () => database.url },
+  { route: "PgBouncer", url: () => pgBouncer.url },
+])(
+  "another transaction of the PostgreSQL example's pool has no timeout, and its closed connection ends no process, over $route",
+  async ({ url }) => {
+    const otherTransaction = `
+    const other = await database.connect();
+    await other.query("BEGIN");
+    const { rows } = await other.query("SHOW idle_in_transaction_session_timeout");
+    const ended = new Promise((resolve) => other.once("end", resolve));
+    const keepAlive = setInterval(() => {}, 60_000);
+    console.log("timeout", rows[0].idle_in_transaction_session_timeout);
+    await ended;
+    clearInterval(keepAlive);
+    other.release();`;
+    await using stage = await Stage.open();
+    const { responses, start } = await serveInterest(stage, url());
+    await using holder = await start((code) => code + otherTransaction);
+    (await eventually(() => responses[0])).end('{"interest":1}');
+    await holder.waitForOutput("timeout");
+    expect(holder.stdout).toBe("timeout 0\n");
+    await closeConnections();
+    expect(await holder.result).toMatchObject({ status: 0, stderr: expect.stringContaining("terminating connection") });
+    expect(await balance()).toBe("101");
+  },
+);
 
 test.for([
   { status: 200, body: '{"interest":1}', stored: "101", stderr: /^$/ },
@@ -147,7 +172,12 @@ test("examples/nightly-job queries after the database has closed its idle connec
     process.once("SIGUSR2", async () => console.log(await database.query("select name from reports")));
     console.log("idle");`;
   await using stage = await Stage.open();
-  await using job = await startBlock(compiled.fileOf(nightlyJob), scene, stage, (code) => code + main);
+  await using job = await startBlock(
+    compiled.fileOf(nightlyJob),
+    sceneWith(database.url),
+    stage,
+    (code) => code + main,
+  );
   await job.waitForOutput("idle");
   await closeConnections();
   await job.waitForOutput("terminating connection");
