@@ -1,5 +1,6 @@
 // @ts-check
 import { downloadJavaPeers } from "./maven.mjs";
+import { downloadNetty } from "./netty.mjs";
 import { install, installBrowser, installCompose, installTestTools, isInstalled } from "./packages.mjs";
 import { EnvironmentError, log, requiresAll } from "./shell.mjs";
 
@@ -60,6 +61,7 @@ export async function installPeers() {
   const needs = [...new Set(Object.values(peers).flat())];
   await ifPossible(install(needs, "Some of the clients the interop tests run are missing"));
   await ifPossible(downloadJavaPeers());
+  await ifPossible(downloadNetty());
   await ifPossible(installTestTools());
   await ifPossible(installCompose());
   await ifPossible(installBrowser());
