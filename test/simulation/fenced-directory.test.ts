@@ -88,3 +88,13 @@ test("commit() of a set() elsewhere is sent before a later request", () =>
     ]);
     expect(text).toBe("1");
   }));
+
+test("commit() of a set() above the lock stores the bytes of its call, although the caller then reuses them", () =>
+  simulate({ seed: 1 }, async (world) => {
+    const { client, lease } = await lockBelowValue(world.ensemble({ members: 1 }).connectString);
+    const bytes = Buffer.from("1");
+    const committing = lease.transaction().set("/export", bytes).commit();
+    bytes.write("2");
+    await committing;
+    expect(await textOf(client, "/export")).toBe("1");
+  }));
