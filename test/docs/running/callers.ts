@@ -42,3 +42,11 @@ export async function statusOf(running: RunningProcess): Promise<number> {
   await running.waitForOutput(/port: \d+/);
   return (await fetch(`http://127.0.0.1:${/port: (\d+)/.exec(running.stdout)?.[1]}`)).status;
 }
+
+/** Sends an edit to the room `lobby` of a sample that prints its URL or its `server.address()`. */
+export async function statusOfEdit(running: RunningProcess): Promise<number> {
+  const port = /(?:port: |127\.0\.0\.1:)(\d+)\s/;
+  await running.waitForOutput(port);
+  const url = `http://127.0.0.1:${port.exec(running.stdout)?.[1]}/lobby`;
+  return (await fetch(url, { method: "POST", body: "hello" })).status;
+}

@@ -9,7 +9,7 @@ import { expect } from "vitest";
 import { eventually } from "../../support/eventually.ts";
 import { mixedVersions } from "../../support/logger.ts";
 import type { RunningProcess } from "../../support/process/running-process.ts";
-import { statusOf } from "./callers.ts";
+import { statusOf, statusOfEdit } from "./callers.ts";
 import type { Stage } from "./stage.ts";
 
 type Step = (stage: Stage, running: RunningProcess) => Promise<unknown>;
@@ -114,6 +114,8 @@ const serves = (name: string): Expiry =>
   });
 
 const responds: Step = (_, running) => eventually(async () => (await statusOf(running)) === 200);
+
+const acceptsEdit: Step = (_, running) => eventually(async () => (await statusOfEdit(running)) === 204);
 
 /** The sample leads, and handles a request at the address that it has proclaimed. */
 const leaderResponds: Step = ({ client }) =>
@@ -259,6 +261,15 @@ export const expiries: Readonly<Record<string, Expiry>> = {
     joins("/groups/workers/newcomer"),
     "/groups/workers/newcomer alive",
   ),
+  "docs/recipes/locks.md#one-owner-for-each-key": {
+    ready: acceptsEdit,
+    continues: async (stage, running) => {
+      await acceptsEdit(stage, running);
+      // The sample has loaded the room again, and has not saved it after the loss.
+      expect(stage.requests).toBe(2);
+    },
+  },
+  "docs/recipes/locks.md#one-owner-for-each-key 2": { ready: acceptsEdit, continues: acceptsEdit },
   "docs/recipes/locks.md#overload": { ready: responds, continues: responds },
   "docs/reference/locks.md#revocation": keeps("/locks/invoices/", requests()),
   "docs/reference/other-clients.md#the-role-at-startup": keeps("/leaders/feed/", {

@@ -71,8 +71,8 @@ describe.concurrent("works after it loses the response to its first request of e
     const drops = sendsOnlyPings ? [proxy.dropReply({ op: "ping" })] : kinds.map((op) => proxy.dropReply({ op }));
     const env = () => ({ ...scene.env?.(stage), QUORATE_CONNECT: proxy.connectString });
     await using running = await start(block, { ...scene, env }, stage);
-    // This sample sends requests only when it is called.
-    if (block.name === "docs/recipes/locks.md#overload") await expiryOf(block).ready(stage, running);
+    // These samples send requests only when they are called.
+    if (/^docs\/recipes\/locks\.md#(overload|one-owner)/.test(block.name)) await expiryOf(block).ready(stage, running);
     await eventually(() => drops.some(({ state }) => state === "dropped"));
     await surviveExpiry(expiryOf(block), stage, running);
   });
