@@ -21,6 +21,9 @@ const shares = {
   reserve: 0.95,
 };
 
+/** A timeout names the limit above this fraction. It is below `shares.contender`, which the usage may never quite reach. */
+const reportedShare = 0.75;
+
 /** How long the local queue may stall before new contenders may use the reserve, in milliseconds. */
 const stallMs = 500;
 
@@ -63,6 +66,12 @@ export function fitsOutOfTurn(session: Session, { directory, marker }: WaitQueue
   const { settledBytes, inFlightBytes, limitBytes } = coreOf(session).ephemerals;
   const bytes = count * contenderBytes(session, directory, marker);
   return settledBytes + inFlightBytes + bytes <= limitBytes * shares.outOfTurn;
+}
+
+/** Describes the limit on ephemeral paths, for the message of a timeout. Undefined unless the session is near it. */
+export function describeEphemeralLimit(session: Session): string | undefined {
+  const { ephemerals } = coreOf(session);
+  return ephemerals.settledBytes > ephemerals.limitBytes * reportedShare ? ephemerals.describeLimit() : undefined;
 }
 
 const protectionBytes = "/_c_00000000-0000-0000-0000-000000000000-".length;
@@ -216,6 +225,7 @@ class Admission {
       waiters.add(waiter);
       this.#requeue(lane);
       if (share === "extraWaiter") return;
+      this.#ledger.warnOfLimit();
       this.#arrivals.add(waiter);
       if (this.#timer === undefined) this.#awaitStall();
     });

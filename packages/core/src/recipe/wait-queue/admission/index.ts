@@ -4,4 +4,4 @@
  *
  * @module
  */
-export { admit, assertContendersFit, fitsOutOfTurn, type Slot } from "./admission.ts";
+export { admit, assertContendersFit, describeEphemeralLimit, fitsOutOfTurn, type Slot } from "./admission.ts";
