@@ -112,6 +112,23 @@ describe.each<[kind: string, subject: string, lockOf: (contender: Contender) => 
     await expect(outcomeOf(a, waiting.promise)).rejects.toMatchObject({ code: "CLOSED" });
   });
 
+  it.each([
+    [70, false],
+    [79.999, true],
+    [99.999, true],
+  ])(
+    "with %d percent of the limit on ephemeral paths used, a timeout names the limit: %s",
+    async (percent, isNamed) => {
+      await outcomeOf(b, lockOf(b).acquire());
+      await outcomeOf(a, a.client.create("/".padEnd(9_830.35 * percent, "x"), null, { mode: "ephemeral" }));
+      const waiting = await blocked(a, lockOf(a).acquire({ timeoutMs: 100 }));
+      await vi.advanceTimersByTimeAsync(100);
+      const error = await rejection(outcomeOf(a, waiting.promise));
+      expect(error).toMatchObject({ code: "TIMEOUT", message: expect.stringContaining("held") });
+      expect(/ephemeral paths.*use more clients/.test(String(error))).toBe(isNamed);
+    },
+  );
+
   it("assertHeld() names the lock after a loss", async () => {
     const lease = await outcomeOf(a, lockOf(a).acquire());
     await a.loseSession();

@@ -171,6 +171,17 @@ describe("the limit on ephemeral paths", () => {
     expect(session.log).toEqual([`create2 ${pathOf("b", 560)}`]);
   });
 
+  it("logs one warning for each session, at the first rejection", async () => {
+    for (const { call, logs } of [await connectCore(), await connectCore()]) {
+      await call(create(pathOf("a", 960)));
+      expect(logs).toEqual([]);
+      for (const path of ["/b", "/c"]) await call(create(path));
+      expect(logs).toEqual([
+        expect.stringMatching(/^warn .* limit of 960 bytes of ephemeral paths.* use more clients$/),
+      ]);
+    }
+  });
+
   it("admits a create again after a rejection, if another client has deleted the znodes", async () => {
     const { session, tree, call } = await connectCore();
     await call(create(pathOf("a", 960)));

@@ -323,12 +323,13 @@ test("run() processes all items if its concurrency exceeds the limit on ephemera
   const stop = new AbortController();
   const queue = new Queue(await open({ maxRequestBytes: 8_192 }), path);
   const running = queue.run(() => opened, { concurrency: 200, signal: stop.signal });
-  await eventually(() => warnings.length > 0);
+  await eventually(() => warnings.length > 1);
   proceed();
   await eventually(async () => (await queue.size()) === 0);
   stop.abort();
   await running;
-  expect(warnings[0]).toContain("could not claim an item");
+  expect(warnings[0]).toContain("near its limit");
+  expect(warnings[1]).toContain("could not claim an item");
   await expectEmpty(observer, path);
 });
 

@@ -245,6 +245,26 @@ describe("acquireLease() near the session's limit on ephemeral paths", () => {
     await expectHeld(second.promise);
   });
 
+  it("logs one warning when contenders for free locks wait, but none for a second contender of one lock", async () => {
+    const { session } = opened.client;
+    const warn = vi.spyOn(coreOf(session).logger, "warn");
+    onTestFinished(() => warn.mockRestore());
+    const acquireAt = async (directory: string): Promise<void> => {
+      const options = {
+        subject: "lock",
+        onSuspended: "abort",
+        logger: opened.client.logger,
+        name: longName(),
+      } as const;
+      trackSettled(acquireLease(session, { ...queue, directory }, options));
+      await opened.driver.session.serve();
+    };
+    for (const directory of ["/a", "/a", "/b"]) await acquireAt(directory);
+    expect(warn).not.toHaveBeenCalled();
+    for (const directory of ["/c", "/d"]) await acquireAt(directory);
+    expect(warn.mock.calls).toEqual([[expect.stringContaining("near its limit of 983039 bytes of ephemeral paths")]]);
+  });
+
   it("returns undefined without a request if waits is false and another contender waits locally", async () => {
     await acquire({ name: longName() });
     await acquire({ name: longName() });
