@@ -1,6 +1,7 @@
 import type { AtomicCounter, CounterChange, CounterLayout } from "@quorate/sync";
 import { Command, InvalidArgumentError, Option } from "commander";
 import { addExamples, awaitWrite, type Connected, serverCommand, setConnectedAction } from "../cli/command.ts";
+import { encodedPathHint } from "../cli/encoded-path.ts";
 import { ExitStatus } from "../cli/exit-status.ts";
 import { checkRecipePath } from "../cli/recipe-path.ts";
 import type { Run } from "../cli/run.ts";
@@ -43,7 +44,7 @@ function get(): Command {
     const { client, out, signal } = run;
     const value = await (await openCounter(run, path, options)).get({ signal });
     const exists = value !== 0n || (await client.exists(path, { signal })) !== undefined;
-    if (!exists) out.note(`${safeLine(path)} does not exist yet`);
+    if (!exists) out.note(`${safeLine(path)} does not exist yet${await encodedPathHint(run, path)}`);
     out.result({ path, value, exists }, () => out.line(String(value)));
   });
 }

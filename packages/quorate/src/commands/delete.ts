@@ -8,6 +8,7 @@ import {
   setConnectedAction,
   withProgress,
 } from "../cli/command.ts";
+import { encodedPathHint } from "../cli/encoded-path.ts";
 import { CommandError, codeOf, ExitStatus, UsageError } from "../cli/exit-status.ts";
 import { parseVersion } from "../cli/option-values.ts";
 import { safeLine } from "../cli/safe-text.ts";
@@ -52,7 +53,9 @@ export function remove(): Command {
       if (ifExists !== true || !(error instanceof NoNodeError)) throw error;
       isDeleted = false;
     }
-    const text = isDeleted ? `deleted ${safeLine(path)}` : `${safeLine(path)} does not exist`;
+    const text = isDeleted
+      ? `deleted ${safeLine(path)}`
+      : `${safeLine(path)} does not exist${await encodedPathHint(run, path)}`;
     out.applied({ path, deleted: isDeleted }, () => out.line(text));
   });
 }

@@ -1,3 +1,4 @@
+import { encodedPathHint } from "../../cli/encoded-path.ts";
 import { CommandError, ExitStatus } from "../../cli/exit-status.ts";
 import { safeLine } from "../../cli/safe-text.ts";
 import type { Connected } from "./listing.ts";
@@ -17,9 +18,13 @@ export async function noteIdlePath(
 ): Promise<IdlePath | undefined> {
   const stat = await client.exists(path, { signal });
   if (stat !== undefined && stat.numChildren > 0) return undefined;
-  const note =
-    stat === undefined ? `does not exist; the servers delete idle ${plural}` : `is empty, with no ${plural} below it`;
-  if (!out.isJson) out.note(`${safeLine(path)} ${note}`);
+  if (!out.isJson) {
+    const note =
+      stat === undefined
+        ? `does not exist; the servers delete idle ${plural}${await encodedPathHint({ client, signal }, path)}`
+        : `is empty, with no ${plural} below it`;
+    out.note(`${safeLine(path)} ${note}`);
+  }
   return stat === undefined ? "missing" : "childless";
 }
 

@@ -1,3 +1,4 @@
+import { encodedPathHint } from "../../cli/encoded-path.ts";
 import { CommandError, ExitStatus } from "../../cli/exit-status.ts";
 import { safeLine } from "../../cli/safe-text.ts";
 import { isoTime } from "../../cli/time.ts";
@@ -38,7 +39,7 @@ export async function listSchedules(run: Connected, path: string): Promise<numbe
   const found = (await findBelow(run, path, listing)) ?? { items: [], incomplete: undefined };
   const { items, incomplete } = found;
   if (items.length === 0 && incomplete === undefined)
-    throw new CommandError(`no schedule at ${path} or below it`, ExitStatus.noNode);
+    throw new CommandError(`no schedule at ${path} or below it${await encodedPathHint(run, path)}`, ExitStatus.noNode);
   if (run.out.isJson) run.out.result({ path, schedules: items.map(summaryOf) }, () => {});
   else await printTable(run, path, listing, found);
   return incomplete ?? ExitStatus.ok;

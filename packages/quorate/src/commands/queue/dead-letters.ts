@@ -12,6 +12,7 @@ import {
   withProgress,
 } from "../../cli/command.ts";
 import { confirm } from "../../cli/confirm.ts";
+import { encodedPathHint } from "../../cli/encoded-path.ts";
 import { CommandError, ExitStatus, UsageError } from "../../cli/exit-status.ts";
 import { queuePart } from "../../cli/recipe-path.ts";
 import type { Run } from "../../cli/run.ts";
@@ -221,7 +222,8 @@ function itemCount(count: number): string {
 }
 
 /** Prints a note if the queue does not exist: it is either empty, or the path is mistyped. */
-async function noteIfMissing({ client, out }: Connected, path: string, options: CallOptions): Promise<void> {
+async function noteIfMissing({ client, out, signal }: Connected, path: string, options: CallOptions): Promise<void> {
   if ((await client.exists(path, options)) !== undefined) return;
-  out.note(`${safeLine(path)} does not exist; the server deletes a queue that has been empty for a while`);
+  const hint = await encodedPathHint({ client, signal }, path);
+  out.note(`${safeLine(path)} does not exist; the server deletes a queue that has been empty for a while${hint}`);
 }
