@@ -52,6 +52,12 @@ describe.for([
     expect([await secondsToClose(signal, scenario), stops]).toEqual([seconds, count]);
   };
 
+  test("asks the holder of a young mutex with stopOnDrain immediately, and waits for it", () =>
+    expectStops(1, 1, {
+      start: (app) => new Mutex(app.get(Client), "/room", { stopOnDrain: true }).run(stopInOneSecond),
+      afterMs: 1_000,
+    }));
+
   class Importer {
     @WithLock((path: string) => path)
     work(_path: string, callback: () => Promise<void> = stopInOneSecond): Promise<void> {

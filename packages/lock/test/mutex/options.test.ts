@@ -12,6 +12,7 @@ it.each([
   [{ extraLockPatterns: "x" }, "lock", "extraLockPatterns must be an array of non-empty strings"],
   [{ extraLockPatterns: ["x", ""] }, "lock", "extraLockPatterns[1] must be a non-empty string"],
   [{ handOff: 1 }, "new Mutex", "handOffs"],
+  [{ stopOnDrain: "true" }, "new Mutex", "stopOnDrain must be a boolean"],
 ])("new Mutex() throws for the options %j", (options, op, message) => {
   const error = { code: "INVALID_ARGUMENT", op, path: "/l", message: expect.stringContaining(message) };
   expect(() => new Mutex(a.client, "/l", options as never)).toThrow(expect.objectContaining(error));
