@@ -161,6 +161,25 @@ describe("one-shot fallback in children mode", () => {
     expect(seen.slice(2)).toEqual(["deleted /r -1", "created /r 5"]);
   });
 
+  it("reports a znode that is deleted between exists and getChildren", async () => {
+    await open("children", {});
+    await dispatch("created", "/r");
+    await respond({ "/r": stat({ czxid: 1, pzxid: 1 }) });
+    await respondToAll({});
+    expect(seen).toEqual(["created /r 1", "deleted /r -1"]);
+  });
+
+  it("reports nothing about a znode that comes and goes before the watch is armed", async () => {
+    const watch = hub.watch("/r", { mode: "children" });
+    await respond({});
+    await respond({});
+    await respond({ "/r": root });
+    await respondToAll({});
+    const next = watch[Symbol.asyncIterator]().next();
+    await watch.close();
+    expect((await next).done).toBe(true);
+  });
+
   it("finds a znode that is created between getChildren and exists", async () => {
     const watch = hub.watch("/r", { mode: "children" });
     await respond({});
