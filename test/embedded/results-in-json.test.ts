@@ -25,7 +25,7 @@ const recipes: Record<string, (client: Client) => Promise<unknown[]>> = {
   },
   Mutex: async (client) => {
     const mutex = new Mutex(client, "/r");
-    return await mutex.run(async () => [await mutex.holder()]);
+    return await mutex.run(async () => [await mutex.holder(), await first(mutex.observe())]);
   },
   ReadWriteLock: async (client) => {
     const lock = new ReadWriteLock(client, "/r");

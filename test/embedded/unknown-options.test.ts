@@ -40,6 +40,7 @@ const calls: readonly (readonly [meant: string, wrong: string, call: (options: n
   ["timeoutMs", "timeout", (options) => new Mutex(client, path).tryAcquire(options)],
   ["onRevoke", "onRevoked", (options) => new Mutex(client, path).run(() => {}, options)],
   ["timeoutMs", "timeout", (options) => new Mutex(client, path).holder(options)],
+  ["signal", "signals", (options) => new Mutex(client, path).observe(options)],
   ["lockDelayMs", "lockDelay", (options) => new MultiLock(client, [path], options)],
   ["onSuspended", "onSuspend", (options) => new ReadWriteLock(client, path, options)],
   ["timeoutMs", "timeout", (options) => new ReadWriteLock(client, path).read.acquire(options)],

@@ -96,6 +96,20 @@ describePeer("Apache Curator", (server) => {
     await eventually(async () => (await semaphore.holders()).length === 0);
   });
 
+  test("Mutex.observe() yields the holder of an InterProcessMutex, and undefined after its release", async () => {
+    const { a } = curator;
+    const path = `${await ownPath(server.client)}/lock`;
+    const holders = new Mutex(server.client, path).observe();
+    expect(await holders.next()).toEqual({ done: false, value: undefined });
+    expect(await a.call("mutex.acquire", path, longTimeoutMs)).toBe(true);
+    const { value } = await holders.next();
+    const [name] = await server.client.children(path);
+    expect(value).toMatchObject({ path: `${path}/${name}`, id: undefined, host: expect.any(String) });
+    await a.call("mutex.release", path);
+    expect(await holders.next()).toEqual({ done: false, value: undefined });
+    await holders.return?.();
+  });
+
   test("revocation works in both directions between Mutex and InterProcessMutex", async () => {
     const { a } = curator;
     const path = `${await ownPath(server.client)}/lock`;

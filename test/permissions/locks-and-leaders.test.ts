@@ -106,6 +106,20 @@ test("Mutex.holder() reports only the path of an unreadable holder, and revoke()
   await lease.release();
 });
 
+test("Mutex.observe() yields each unreadable holder by its path", async () => {
+  const { alice, bob, path } = scene;
+  const mutex = new Mutex(bob, path);
+  const holders = mutex.observe();
+  expect(await holders.next()).toEqual({ done: false, value: undefined });
+  for (let round = 0; round < 2; round++) {
+    await using _lease = await new Mutex(alice, path).acquire();
+    await bob.sync(path);
+    const [name] = await bob.children(path);
+    expect((await holders.next()).value).toMatchObject({ path: `${path}/${name}`, unreadable: true });
+  }
+  await holders.return?.();
+});
+
 test("a lock that another identity lost can be acquired after lockDelayMs", async () => {
   const { alice, bob, path } = scene;
   await new Mutex(alice, path, { lockDelayMs: 1 }).acquire();
@@ -151,8 +165,9 @@ test("observe() does not skip an unreadable contender that no poll has found yet
   await leaders.return?.();
 });
 
-test("Mutex.acquire() rejects with NO_AUTH without permission on the lock's directory", async () => {
+test("Mutex.acquire() and observe() reject with NO_AUTH without permission on the lock's directory", async () => {
   const { alice, bob, path } = scene;
   await alice.create(`${path}/closed`);
   await expect(new Mutex(bob, `${path}/closed`).acquire()).rejects.toMatchObject({ code: "NO_AUTH" });
+  await expect(new Mutex(bob, `${path}/closed`).observe().next()).rejects.toMatchObject({ code: "NO_AUTH" });
 });

@@ -1,6 +1,7 @@
 import { type Client, connect } from "@quorate/core";
 import { LeaderLatch } from "@quorate/leader";
 import { Group, watchAlive } from "@quorate/liveness";
+import { Mutex } from "@quorate/lock";
 import { simulate } from "@quorate/testing/simulation";
 import { describe, expect, it } from "vitest";
 
@@ -8,6 +9,7 @@ describe.each<[string, (client: Client) => AsyncIterator<unknown>]>([
   ["watchAlive()", (client) => watchAlive(client, "/worker")],
   ["group.watch()", (client) => new Group(client, "/workers").watch()],
   ["latch.observe()", (client) => new LeaderLatch(client, "/leader").observe()],
+  ["mutex.observe()", (client) => new Mutex(client, "/lock").observe()],
 ])("%s", (_name, watch) => {
   it.each(["connected", "disconnected"])("ends if a %s client closes before the first event", (state) =>
     simulate({ seed: 1 }, async (world) => {

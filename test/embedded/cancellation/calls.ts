@@ -116,6 +116,10 @@ export const calls: Readonly<Record<string, Call | readonly Call[]>> = {
   "lock.run(), in the callback": locks.map(([lock]) =>
     on(lock, (subject, { work, options }) => subject.run(work, options)),
   ),
+  "mutex.observe()": on(
+    (client) => new Mutex(client, path),
+    (mutex, { options }) => mutex.observe(options),
+  ),
 
   "leaderLatch.run(), waiting": follower((latch, { work, options }) => latch.run(work, options)),
   "leaderLatch.run(), in the callback":

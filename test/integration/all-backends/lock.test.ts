@@ -1,5 +1,5 @@
 import { type Client, connect, digestAcl, type Lease, LeaseLostError, Permission } from "@quorate/core";
-import { type NodeLease } from "@quorate/core/recipe";
+import { ignoreNoNode, type NodeLease } from "@quorate/core/recipe";
 import { Mutex } from "@quorate/lock";
 import { beforeEach, describe, expect, inject, test } from "vitest";
 import { text } from "../../support/bytes.ts";
@@ -41,6 +41,20 @@ async function startAcquire(
 async function isWatchedBy({ session }: Client, znode: string): Promise<boolean> {
   return (await watchersBelow(members, znode)).get(znode)?.has(session.id) ?? false;
 }
+
+test("observe() yields each holder, also after its directory was deleted", async () => {
+  const holders = new Mutex(one, path).observe();
+  const free = { done: false, value: undefined };
+  expect(await holders.next()).toEqual(free);
+  for (const id of ["first", "second"]) {
+    const lease = await new Mutex(two, path, { id }).acquire();
+    expect((await holders.next()).value).toMatchObject({ id, fencingToken: lease.fencingToken });
+    await lease.release();
+    expect(await holders.next()).toEqual(free);
+    await ignoreNoNode(two.delete(path));
+  }
+  await holders.return?.();
+});
 
 describe("concurrent acquire() calls on many locks", () => {
   test("each lease has its znode's czxid as token, even during other writes", async () => {

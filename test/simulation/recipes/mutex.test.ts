@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import type { Lease, QuorateError } from "@quorate/core";
 import { Mutex } from "@quorate/lock";
 import type { SimulatedEnsemble } from "@quorate/testing/simulation";
+import { sleep } from "../../support/sleep.ts";
 import { connected, quick } from "../support/connected.ts";
 import { Holds } from "../support/holds.ts";
 import { leavesBehind, leftBehind } from "../support/left-behind.ts";
@@ -35,6 +36,44 @@ scenario(
     holds.assertOrder();
   },
 );
+
+scenario("mutex.observe() yields holders in token order through faults, and keeps no directory", 6, async (world) => {
+  const zookeeper = world.ensemble(quick);
+  zookeeper.setEagerReaping(true);
+  let isOver = false;
+  for (const name of ["a", "b"]) {
+    world.process(name, async () => {
+      await using client = await connected(zookeeper);
+      while (!isOver) {
+        const lease = await new Mutex(client, "/lock", { id: name }).acquire();
+        await sleep(300 * Math.random());
+        await lease.release();
+        await sleep(600 * Math.random());
+      }
+    });
+  }
+  let last: string | undefined = "no value yet";
+  world.process("observer", async () => {
+    await using client = await connected(zookeeper);
+    let newest = 0n;
+    for await (const holder of new Mutex(client, "/lock").observe()) {
+      last = holder?.id;
+      if (holder === undefined) continue;
+      assert.ok(holder.fencingToken > newest, "a holder was repeated, or followed a newer one");
+      newest = holder.fencingToken;
+    }
+  });
+  await throughStorm(world);
+  isOver = true;
+  await eventually(world, () => {
+    assert.equal(last, undefined);
+    for (const { state } of zookeeper.members) assert.equal(state.tree.get("/lock"), undefined);
+  });
+  world.process("last", async () => {
+    await new Mutex(await connected(zookeeper), "/lock", { id: "last" }).acquire();
+  });
+  await eventually(world, () => assert.equal(last, "last"));
+});
 
 scenario(
   "runTimeoutMs frees the mutex of a hung callback, whose later fenced writes are rejected",
