@@ -1,9 +1,9 @@
 import { type Client, connect } from "@quorate/core";
 import { LeaderLatch } from "@quorate/leader";
 import { MultiLock, Mutex, ReadWriteLock, Semaphore } from "@quorate/lock";
-import { Queue } from "@quorate/sync";
+import { type Effects, Queue } from "@quorate/sync";
 import { simulate } from "@quorate/testing/simulation";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import type { AnyLease } from "../support/any-lease.ts";
 
 const path = "/export/lock";
@@ -33,6 +33,39 @@ test.each(Object.entries(leases))("commit() of a %s rejects a set() of a contain
       await expect(transaction.commit()).rejects.toMatchObject(isDirectory);
     }
     expect([await textOf(client, "/export"), await client.exists("/other")]).toEqual(["", undefined]);
+  }),
+);
+
+test.each([
+  ["a plain", (effects: Effects) => effects.create("/other").set("/export", "1")],
+  ["an async", async (effects: Effects) => effects.create(await Promise.resolve("/other")).set("/export", "1")],
+])("ack() rejects a set() of a container above the queue in %s function, and the item stays held", (_, add) =>
+  simulate({ seed: 1 }, async (world) => {
+    const client = await connect(world.ensemble({ members: 1 }).connectString);
+    const queue = new Queue(client, path);
+    await queue.put("job", { key: "monthly" });
+    const item = await queue.take();
+    await expect(item.ack({ with: add })).rejects.toMatchObject(isDirectory);
+    expect([await textOf(client, "/export"), await client.exists("/other")]).toEqual(["", undefined]);
+    await item.ack();
+    expect(await queue.list()).toEqual([]);
+  }),
+);
+
+test.each([
+  ["/export", 1],
+  ["/exp", 0],
+])("ack() stores a set() of %s, which was created with data, after %i reads", (target, reads) =>
+  simulate({ seed: 1 }, async (world) => {
+    const client = await connect(world.ensemble({ members: 1 }).connectString);
+    await client.create(target, "0");
+    const queue = new Queue(client, path);
+    await queue.put("job");
+    const item = await queue.take();
+    const get = vi.spyOn(client.session, "get");
+    await item.ack({ with: (effects) => effects.set(target, "1") });
+    expect(get).toHaveBeenCalledTimes(reads);
+    expect(await textOf(client, target)).toBe("1");
   }),
 );
 

@@ -17,6 +17,8 @@ export class RecordedWrites implements Effects {
   dataBytes = 0;
   /** The approximate size of the operations in a request. */
   bytes = 0;
+  /** The paths of `set()`. */
+  readonly setPaths: string[] = [];
   readonly #operations: ((transaction: Transaction) => unknown)[] = [];
 
   get length(): number {
@@ -32,6 +34,7 @@ export class RecordedWrites implements Effects {
   }
 
   set(path: string, data: Data, options?: { readonly version?: number }): this {
+    this.setPaths.push(path);
     return this.#record(path, data, (transaction) => transaction.set(path, data, options));
   }
 

@@ -8,7 +8,7 @@ import { isQuotaExceeded } from "./errors.ts";
 import { type ItemNamer, jobIdOf, moveDigits, tokenGeneratorForMove } from "./item-name.ts";
 import { freeingKey } from "./keys.ts";
 import type { Layout } from "./layout.ts";
-import type { Effects } from "./recorded-writes.ts";
+import type { Effects, RecordedWrites } from "./recorded-writes.ts";
 import type { Sweeper } from "./sweeper.ts";
 
 export interface Destination {
@@ -44,7 +44,7 @@ export class Requeuer {
   }
 
   /** Deletes the item and frees its key, in one transaction with the operations that `add` adds. */
-  remove(read: ReadItem, claim: Claim, add: (writes: Effects) => unknown): Promise<Completion> {
+  remove(read: ReadItem, claim: Claim, add: (writes: RecordedWrites) => unknown): Promise<Completion> {
     if (read.key === undefined) return claim.complete(add);
     return freeingKey(this.#parts.layout, read, (free) =>
       // The key comes last, so that the index in an error counts only the caller's operations.
