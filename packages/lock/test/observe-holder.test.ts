@@ -6,6 +6,7 @@ import { clientForEach } from "../../core/test/support/client-for-each.ts";
 import { type LockContender, Mutex } from "../src/index.ts";
 
 const noAuth = -102;
+const throttled = -127;
 const opened = clientForEach({ retry: false });
 let tree: ZnodeTree;
 let mutex: Mutex;
@@ -187,6 +188,15 @@ describe("observe() during a read", () => {
     const stop = new AbortController();
     const next = mutex.observe({ signal: stop.signal }).next();
     await opened.driver.session.serve(1);
+    stop.abort();
+    expect((await next).done).toBe(true);
+  });
+
+  it("ends when the signal aborts, without waiting for the retry of a throttled request", async () => {
+    const stop = new AbortController();
+    const next = mutex.observe({ signal: stop.signal }).next();
+    await opened.driver.session.serve(1);
+    await opened.driver.session.respondWithError(throttled);
     stop.abort();
     expect((await next).done).toBe(true);
   });

@@ -169,6 +169,17 @@ describe("one-shot fallback in children mode", () => {
     expect(seen).toEqual(["created /r 1", "deleted /r -1"]);
   });
 
+  it("reports only the delete of a new znode that has had children", async () => {
+    await open("children", {});
+    await dispatch("created", "/r");
+    await respond({ "/r": stat({ czxid: 1, pzxid: 1 }) });
+    await respondToAll({ "/r": stat({ czxid: 1, pzxid: 2 }) });
+    seen = [];
+    await dispatch("deleted", "/r");
+    await respondToAll({});
+    expect(seen).toEqual(["deleted /r -1"]);
+  });
+
   it("reports nothing about a znode that comes and goes before the watch is armed", async () => {
     const watch = hub.watch("/r", { mode: "children" });
     await respond({});
