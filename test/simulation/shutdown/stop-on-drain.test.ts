@@ -1,5 +1,6 @@
+import { getEventListeners } from "node:events";
 import { type Client, connect, type Lease } from "@quorate/core";
-import { untilAborted } from "@quorate/core/internal";
+import { drainOf, untilAborted } from "@quorate/core/internal";
 import { Mutex, type MutexOptions } from "@quorate/lock";
 import { Queue } from "@quorate/sync";
 import { simulate, type World } from "@quorate/testing/simulation";
@@ -78,25 +79,27 @@ describe.for(variants)("a mutex with stopOnDrain and %o", (options) => {
       const released = await owner(one).acquire();
       expect(await owner(one).tryAcquire()).toBeUndefined();
       await expect(owner(one).acquire({ timeoutMs: 100 })).rejects.toMatchObject({ code: "TIMEOUT" });
+      expect(await owner(one).queue()).toEqual([]);
       await released.release();
       await owner(one).acquire({ onRevoke: (lease) => lease.release() });
       await owner(two).revoke();
       const lost = await owner(one).acquire();
       ensemble.delete("/room");
       await untilAborted(lost.signal);
+      expect(getEventListeners(drainOf(one).signal, "abort")).toEqual([]);
       expect(await secondsFor(one.drain())).toBe(0);
       expect(released.signal.aborted).toBe(false);
     }));
 
-  test("rejects a waiting call promptly in a drain during an outage", () =>
+  test("rejects a waiting call in a drain during an outage, after 500 ms for its cleanup", () =>
     withClients(async (one, two, ensemble) => {
       await owner(two).acquire();
       const waiting = errorOf(owner(one).acquire());
       await sleep(1_000);
       for (const id of [1, 2, 3]) ensemble.pause(id);
       void one.drain();
-      expect(await secondsFor(waiting)).toBeLessThanOrEqual(1);
-      expect(await waiting).toMatchObject({ code: "ABORTED" });
+      expect(await Promise.race([waiting, sleep(400)])).toBeUndefined();
+      expect(await Promise.race([waiting, sleep(200)])).toMatchObject({ code: "ABORTED" });
     }));
 
   test("rejects waiting and later calls in a drain, and leaves no contender", () =>
@@ -108,6 +111,7 @@ describe.for(variants)("a mutex with stopOnDrain and %o", (options) => {
       await sleep(1_000);
       await one.drain();
       expect(await waiting).toMatchObject({ code: "ABORTED" });
+      expect(await owner(one).queue()).toEqual([]);
       await lease.release();
       await expect(owner(one).tryAcquire()).rejects.toMatchObject({ code: "ABORTED" });
       await expect(owner(one).acquire({ timeoutMs: 0 })).rejects.toMatchObject({ code: "ABORTED" });
