@@ -265,8 +265,8 @@ export const expiries: Readonly<Record<string, Expiry>> = {
     ready: acceptsEdit,
     continues: async (stage, running) => {
       await acceptsEdit(stage, running);
-      // The sample has loaded the room again, and has not saved it after the loss.
-      expect(stage.requests).toBe(2);
+      // The sample has saved the room after the loss, and has loaded it again.
+      expect(stage.requests).toBe(3);
     },
   },
   "docs/recipes/locks.md#one-owner-for-each-key 2": { ready: acceptsEdit, continues: acceptsEdit },

@@ -201,3 +201,9 @@ test("a nested call rejects after onRevoke has released the lock of a holder tha
     await Promise.all([one.shutdown(), running]);
     expect(nested).toMatchObject({ code: "LEASE_LOST" });
   }));
+
+test("a mutex with stopOnDrain rejects with CLOSED after a shutdown, so that a retry loop ends", () =>
+  withClients(async (one) => {
+    await one.shutdown();
+    await expect(new Mutex(one, "/room", { stopOnDrain: true }).acquire()).rejects.toMatchObject({ code: "CLOSED" });
+  }));
