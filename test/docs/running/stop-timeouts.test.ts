@@ -1,4 +1,5 @@
 /** Reads the figures of a shutdown's timetable from the manual, and measures each one in virtual time. */
+import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { Module } from "@nestjs/common";
@@ -13,6 +14,7 @@ import { Queue } from "@quorate/sync";
 import { EmbeddedServer } from "@quorate/testing";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { trackFileWrite } from "../../../packages/core/src/runtime/file-writes.ts";
+import { sleep } from "../../support/sleep.ts";
 import { inVirtualTime } from "../../sweep/support/virtual-time.ts";
 
 const read = (page: string): string => readFileSync(`docs/${page}.md`, "utf8").replace(/\[(.*?)\]\(.*?\)/g, "$1");
@@ -27,6 +29,7 @@ const timetable = (section.match(/^\|.*/gm) ?? []).slice(2).map((line) => {
     seconds: figure(limit, /^(\d+) s$/),
     option: "timeoutMs",
     marginSeconds: figure(raise, /(\d+) s more/) || 0,
+    factor: raise.startsWith("twice") ? 2 : 1,
   };
 });
 const otherStops = [
@@ -40,7 +43,7 @@ const otherStops = [
 ] as const;
 const rows = [
   ...timetable,
-  ...otherStops.map(([name, seconds, option]) => ({ name, seconds, option, marginSeconds: 0 })),
+  ...otherStops.map(([name, seconds, option]) => ({ name, seconds, option, marginSeconds: 0, factor: 1 })),
 ];
 
 type Options = Readonly<Record<string, number>>;
@@ -128,6 +131,16 @@ function inNest(run: Run): Wait {
 const waits: Readonly<Record<string, readonly Wait[]>> = {
   "drain() waits for jobs, leaders and shards": loops.map((run) => stopping("drain", run)),
   "shutdown() waits for jobs, leaders and shards": loops.map((run) => stopping("shutdown", run)),
+  "shutdown() waits for younger locks and taken items": [lock, takenItem].map((run) => async (server, options) => {
+    const client = await open(server);
+    const lifelong = await new Mutex(client, "/lifelong").acquire();
+    await sleep(60_000);
+    await start(run, client);
+    const stopped = client.shutdown(options);
+    const seconds = await secondsUntil(once(lifelong.signal, "abort"));
+    await stopped;
+    return seconds;
+  }),
   "shutdown() waits for HTTP requests": [
     async (server, options) => {
       const client = await open(server);
@@ -177,18 +190,21 @@ test("the manual lists exactly the waits that are measured", () => {
   expect(rows.map(({ name }) => name).sort()).toEqual(Object.keys(waits).sort());
 });
 
-describe.for(rows.map((row) => [row.name, row] as const))("%s", ([name, { seconds, option, marginSeconds }]) => {
-  test(`for ${seconds} s by default`, async () => {
-    for (const wait of waits[name] ?? []) await expectWait(wait, {}, seconds);
-  });
+describe.for(rows.map((row) => [row.name, row] as const))(
+  "%s",
+  ([name, { seconds, option, marginSeconds, factor }]) => {
+    test(`for ${seconds} s by default`, async () => {
+      for (const wait of waits[name] ?? []) await expectWait(wait, {}, seconds);
+    });
 
-  test(`for twice as long if ${option} is raised as the manual says`, async () => {
-    const options = { [option]: (2 * seconds + marginSeconds) * 1_000 };
-    // The advice also covers a holder that has never read its signal, for which the hooks wait a second less.
-    const spareSeconds = name.endsWith("before the close hooks") ? 1 : 0;
-    for (const wait of waits[name] ?? []) await expectWait(wait, options, 2 * seconds + spareSeconds);
-  });
-});
+    test(`for twice as long if ${option} is raised as the manual says`, async () => {
+      const options = { [option]: (2 * seconds * factor + marginSeconds) * 1_000 };
+      // The advice also covers a holder that has never read its signal, for which the hooks wait a second less.
+      const spareSeconds = name.endsWith("before the close hooks") ? 1 : 0;
+      for (const wait of waits[name] ?? []) await expectWait(wait, options, 2 * seconds + spareSeconds);
+    });
+  },
+);
 
 test("the example's timeout gives a leader and a shard the time that it states", async () => {
   const timeoutMs = figure(section, /timeoutMs: ([\d_]+)/);
