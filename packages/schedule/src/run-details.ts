@@ -5,7 +5,7 @@ export interface RunDetails {
   readonly error?: string | undefined;
   /** The id of the trigger that requested the run. */
   readonly trigger?: string | undefined;
-  /** The number of earlier attempts. Missing in the first attempt. */
+  /** The number of earlier attempts that count towards `maxReruns`. Missing in the first attempt. */
   readonly reruns?: number | undefined;
 }
 

@@ -7,6 +7,7 @@ import {
   readSchedule,
   resumeSchedule,
   Schedule,
+  type ScheduleOptions,
   triggerSchedule,
 } from "../src/index.ts";
 import { type Cluster, dayMs, path, scenario, statePath } from "./cluster.ts";
@@ -312,5 +313,52 @@ describe("maxReruns", () => {
         cluster.expectWarning("is not repeated");
       },
     );
+  }
+
+  type Ending = "abort" | "drain" | "closed pool" | "crash" | "finish";
+
+  /** Starts one process after another. Each ends its attempt of the run at 300 s in the next of these ways. */
+  function attemptInTurn(cluster: Cluster, options: ScheduleOptions, endings: readonly Ending[]): Ending[] {
+    const attempts: Ending[] = [];
+    const process = cluster.world.process("a", async () => {
+      const client = await cluster.connect();
+      const stop = new AbortController();
+      const restart = (): void => cluster.world.at(cluster.world.now + 100, () => process.restart());
+      const attempt = async (): Promise<void> => {
+        const ending = endings[attempts.length] ?? "finish";
+        attempts.push(ending);
+        if (ending === "finish") return;
+        if (ending === "crash") {
+          restart();
+          return never();
+        }
+        if (ending === "drain") void client.drain();
+        else stop.abort();
+        await sleep(100);
+        throw ending === "abort" ? stop.signal.reason : new Error("the pool is closed");
+      };
+      await new Schedule(client, path, options).run(attempt, { signal: stop.signal });
+      await client.close();
+      restart();
+    });
+    return attempts;
+  }
+
+  for (const historyLimit of [50, 1]) {
+    scenario(`counts no stop that the process asked for, with historyLimit ${historyLimit}`, async (cluster, world) => {
+      const endings = ["abort", "drain", "closed pool", "abort", "finish"] as const;
+      const attempts = attemptInTurn(cluster, { every: "5m", maxReruns: 0, historyLimit }, endings);
+      await world.run("9m");
+      expect(attempts).toEqual(endings);
+      expect((await cluster.outcomes()).at(-1)).toBe("done");
+    });
+
+    scenario(`counts the crashes between such stops, with historyLimit ${historyLimit}`, async (cluster, world) => {
+      const endings = ["abort", "crash", "abort", "drain", "crash", "abort", "crash"] as const;
+      const attempts = attemptInTurn(cluster, { every: "5m", maxReruns: 2, historyLimit }, endings);
+      await world.run("9m");
+      expect(attempts).toEqual(endings);
+      cluster.expectWarning("is not repeated after 3 interrupted attempt(s)");
+    });
   }
 });
