@@ -5,7 +5,7 @@ import type { Tenant } from "./tenant.ts";
 export interface Backend {
   /** Waits for the first event after `position`, and returns that event's position. */
   nextEvent(tenant: Tenant, position: number, signal: AbortSignal): Promise<number>;
-  /** Must be idempotent, and must reject a token that is lower than an earlier token of this tenant. */
+  /** Must be idempotent for a source and a position, and must reject a token that is lower than an earlier token of this tenant. */
   storeEvent(tenant: Tenant, position: number, fencingToken: bigint, signal: AbortSignal): Promise<void>;
   sendReport(tenant: Tenant, at: Date, signal: AbortSignal): Promise<void>;
 }

@@ -8,7 +8,7 @@ import { configPath, configsPath } from "../src/paths.ts";
 import { documentSchema } from "../src/tenant.ts";
 import { connectQuietly } from "./support.ts";
 
-/** Counts the validations and requests of one edit, in the control plane and in a worker's catalog. */
+/** Counts the validations and requests of one edit, in the control plane and in a worker's collection. */
 async function costOfOneChange(tenantCount: number) {
   await using server = await EmbeddedServer.start();
   await using admin = await connectQuietly(server.connectString);
@@ -20,19 +20,19 @@ async function costOfOneChange(tenantCount: number) {
   await transaction.commit();
   await using worker = await connectQuietly(server.connectString);
   const validate = vi.fn(() => true);
-  await using catalog = await ConfigCollection.open(worker, configsPath, { schema: documentSchema.refine(validate) });
-  expect(catalog.size).toBe(tenantCount);
+  await using configs = await ConfigCollection.open(worker, configsPath, { schema: documentSchema.refine(validate) });
+  expect(configs.size).toBe(tenantCount);
   const { version } = await readTenant(admin, "t7");
 
   const changed: string[] = [];
-  catalog.on("change", ({ key }) => changed.push(key));
+  configs.on("change", ({ key }) => changed.push(key));
   validate.mockClear();
   let requests = 0;
   const count = (): void => void requests++;
   subscribe("tracing:quorate:operation:start", count);
   try {
     await editTenant(admin, "t7", { source: "returns" }, { version });
-    await expect.poll(() => catalog.get("t7")?.source).toBe("returns");
+    await expect.poll(() => configs.get("t7")?.source).toBe("returns");
     await worker.sync("/");
   } finally {
     unsubscribe("tracing:quorate:operation:start", count);
