@@ -1,4 +1,4 @@
-import { ConfigWatcher } from "@quorate/config";
+import { ConfigCollection, ConfigWatcher } from "@quorate/config";
 import { type Client, connect, type Logger, type RandomSource, systemRandom } from "@quorate/core";
 import { EphemeralNode } from "@quorate/liveness";
 import { Mutex } from "@quorate/lock";
@@ -86,6 +86,20 @@ describe.each(failing)("a callback that %s", (_, callback) => {
     expect(config.value).toBe(1);
     await client.set(path, "3");
     await eventually(() => config.value === 3);
+  });
+
+  test("as the schema of a collection keeps a child's last valid value until the next valid one arrives", async () => {
+    const client = await open();
+    const path = `/collection-${systemRandom.uuid()}`;
+    await client.create(`${path}/a`, "1", { parents: true });
+    const validate = (value: unknown): { value: unknown } => (value === 2 ? callback() : { value });
+    const schema = { "~standard": { version: 1, vendor: "test", validate } } as const;
+    await using collection = await ConfigCollection.open(client, path, { schema });
+    await client.set(`${path}/a`, "2");
+    await eventually(() => collection.invalid.has("a"));
+    expect(collection.get("a")).toBe(1);
+    await client.set(`${path}/a`, "3");
+    await eventually(() => collection.get("a") === 3);
   });
 
   test("as the with option of ack() makes ack() reject, and the item stays claimed", async () => {

@@ -1,5 +1,5 @@
 import { inspect } from "node:util";
-import { ConfigTree, ConfigWatcher } from "@quorate/config";
+import { ConfigCollection, ConfigTree, ConfigWatcher, deleteConfig } from "@quorate/config";
 import { type Client, connect, digestAcl } from "@quorate/core";
 import { batched } from "@quorate/core/internal";
 import { createInspector } from "@quorate/inspector";
@@ -111,6 +111,14 @@ const objects: Readonly<Record<string, (client: Client) => unknown>> = {
     return use(config, async (it) => [await it.set({ a: 1 }), await it.history(), it.watch()]);
   },
   "a ConfigTree": async (client) => ConfigTree.open(client, (await client.create(path, "{}")).path),
+  "a ConfigCollection": async (client) => {
+    await client.transaction().create(path).create(`${path}/valid`, "{}").create(`${path}/invalid`, "{").commit();
+    return use(await ConfigCollection.open(client, path), (it) => [[...it], it.invalid]);
+  },
+  "an error of deleteConfig()": async (client) => {
+    await client.create(path, "{}");
+    return failureOf(() => deleteConfig(client, path, { version: { version: 1, mzxid: 1n } }));
+  },
   "a ServiceRegistry, its registration or its views": (client) =>
     use(new ServiceRegistry(client), async (it) => [
       await it.register({ name: "orders", ...instance }),

@@ -1,6 +1,6 @@
 import { deepStrictEqual } from "node:assert";
 import { once } from "node:events";
-import { ConfigTree, ConfigWatcher } from "@quorate/config";
+import { ConfigCollection, ConfigTree, ConfigWatcher } from "@quorate/config";
 import { type Client, connect } from "@quorate/core";
 import { LeaderLatch } from "@quorate/leader";
 import { Group, watchAlive } from "@quorate/liveness";
@@ -52,6 +52,13 @@ const recipes: Record<string, (client: Client) => Promise<unknown[]>> = {
     const initial = await versions.next();
     await client.set("/r", '{"a":2}');
     return [tree.version, initial.value, await first(versions)];
+  },
+  ConfigCollection: async (client) => {
+    await client.create("/r/a", "1", { parents: true });
+    await using collection = await ConfigCollection.open(client, "/r");
+    const event = new Promise((resolve) => collection.on("invalid", resolve));
+    await client.set("/r/a", "{");
+    return [await event, collection.invalid.get("a")];
   },
   SharedValue: async (client) => {
     const shared = new SharedValue<number>(client, "/r");
@@ -113,6 +120,16 @@ test("a result keeps its bigints, equals its spread, and has the exact digits of
   expect(result.mzxid).toBeTypeOf("bigint");
   expect({ ...result }).not.toHaveProperty("toJSON");
   expect(JSON.parse(JSON.stringify(result))).toMatchObject({ value: { ids: ["1152921504606846977"] } });
+});
+
+test("JSON.stringify() writes the bigints in a change of a ConfigCollection as strings", async () => {
+  await using server = await EmbeddedServer.start();
+  await using client = await connect(server.connectString, { logger: false });
+  await client.create("/r/a", "1", { parents: true });
+  await using collection = await ConfigCollection.open(client, "/r", { schema: z.coerce.bigint() });
+  const change = new Promise((resolve) => collection.on("change", resolve));
+  await client.set("/r/a", "2");
+  expect(JSON.parse(JSON.stringify(await change))).toEqual({ type: "updated", key: "a", value: "2", previous: "1" });
 });
 
 test("put() rejects the bigints of a result without a schema, as it rejects any bigint", async () => {

@@ -1,4 +1,4 @@
-import { ConfigTree, ConfigWatcher } from "@quorate/config";
+import { ConfigCollection, ConfigTree, ConfigWatcher, deleteConfig } from "@quorate/config";
 import { type Client, connect, openAcl } from "@quorate/core";
 import { createInspector } from "@quorate/inspector";
 import { LeaderLatch } from "@quorate/leader";
@@ -31,6 +31,11 @@ zookeeperForFile(async (zookeeper) => {
 
 const path = "/a";
 
+async function syncCollection(options: never): Promise<void> {
+  await using collection = await ConfigCollection.open(client, path);
+  await collection.sync(options);
+}
+
 /** The intended name of an option, and a misspelling that a JavaScript program could contain. */
 const calls: readonly (readonly [meant: string, wrong: string, call: (options: never) => unknown])[] = [
   ["sessionTimeoutMs", "sessionTimeout", (options) => connect(server.connectString, options)],
@@ -56,6 +61,9 @@ const calls: readonly (readonly [meant: string, wrong: string, call: (options: n
   ["graceMs", "grace", (options) => watchAlive(client, path, options)],
   ["snapshotFile", "snapshotfile", (options) => ConfigWatcher.open(client, path, options)],
   ["schema", "scheme", (options) => ConfigTree.open(client, path, options)],
+  ["codec", "codecs", (options) => ConfigCollection.open(client, path, options)],
+  ["timeoutMs", "timeout", syncCollection],
+  ["version", "versoin", (options) => deleteConfig(client, path, options)],
   ["basePath", "basepath", (options) => new ServiceRegistry(client, options)],
   ["allowChanges", "allowChange", (options) => createInspector(client, options)],
   ["address", "adress", (options) => new ServiceRegistry(client).register(options)],
@@ -139,6 +147,7 @@ const safetyCalls: readonly (readonly [
   ["value.edit()", "version", 0, (options) => new SharedValue(client, path, { initial: 0 }).edit(() => 1, options)],
   ["barrier.set()", "mode", "ephemeral", (options) => new Barrier(client, path).set(options)],
   ["barrier.remove()", "version", 0, (options) => new Barrier(client, path).remove(options)],
+  ["deleteConfig()", "with", () => {}, (options) => deleteConfig(client, path, options)],
   ["mutex.acquire()", "ttlMs", 1_000, (options) => new Mutex(client, path).acquire(options)],
   ["queue.put()", "acl", openAcl, (options) => new Queue(client, path).put(1, options)],
   ["queue.put()", "with", () => {}, (options) => new Queue(client, path).put(1, options)],
@@ -216,6 +225,10 @@ const resultCalls: readonly (readonly [
   ["failed.retryAll()", "delayMs", 1, (options) => new Queue(client, path).failed.retryAll(options)],
   ["value.set()", "path", "a", (options) => new SharedValue(client, path).set(1, options)],
   ["value.edit()", "schema", {}, (options) => new SharedValue(client, path, { initial: 0 }).edit(() => 1, options)],
+  ["ConfigCollection.open()", "default", {}, (options) => ConfigCollection.open(client, path, options)],
+  ["ConfigCollection.open()", "snapshotFile", "a", (options) => ConfigCollection.open(client, path, options)],
+  ["deleteConfig()", "recursive", true, (options) => deleteConfig(client, path, options)],
+  ["deleteConfig()", "history", { keep: 2, path: "/b" }, (options) => deleteConfig(client, path, options)],
   ["registry.discover()", "version", "2", (options) => new ServiceRegistry(client).discover("orders", options)],
 ];
 

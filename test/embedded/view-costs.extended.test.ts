@@ -3,7 +3,7 @@
  * reconnect may, and a new or removed service name.
  */
 
-import { ConfigTree } from "@quorate/config";
+import { ConfigCollection, ConfigTree } from "@quorate/config";
 import { type Client, connect } from "@quorate/core";
 import { createInspector } from "@quorate/inspector";
 import { watchItems } from "@quorate/inspector/parts";
@@ -98,6 +98,7 @@ const views: Readonly<Record<string, View>> = {
     open: (client, signal) => watchOwnership(client, "/shards", { signal }),
   },
   ConfigTree: { entry: member, open: (client) => ConfigTree.open(client, "/fleet") },
+  ConfigCollection: { entry: member, open: (client) => ConfigCollection.open(client, "/fleet") },
   "the inspector": { entry: instance, open: (client, signal) => createInspector(client, { signal }) },
   "the inspector's watchItems()": { entry: instance, open: (client, signal) => watchItems(client, "/", signal) },
 };

@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { ConfigTree, ConfigWatcher } from "@quorate/config";
+import { ConfigCollection, ConfigTree, ConfigWatcher } from "@quorate/config";
 import type { CallOptions, Client } from "@quorate/core";
 import { watchAlive } from "@quorate/liveness";
 import { ServiceRegistry, type ServiceSource } from "@quorate/registry";
@@ -14,6 +14,7 @@ import { zookeeperForTest } from "../support/zookeeper.ts";
 const cacheUsers: Readonly<Record<string, (client: Client) => Promise<unknown>>> = {
   "ConfigWatcher.open()": (client) => ConfigWatcher.open(client, "/a", { default: 1 }),
   "ConfigTree.open()": (client) => ConfigTree.open(client, "/a", { default: {} }),
+  "ConfigCollection.open()": (client) => ConfigCollection.open(client, "/a"),
   "discover()": (client) => new ServiceRegistry(client).discover("a"),
   "watchAlive()": (client) => watchAlive(client, "/a").next(),
 };

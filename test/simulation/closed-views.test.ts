@@ -1,4 +1,4 @@
-import { ConfigTree, ConfigWatcher } from "@quorate/config";
+import { ConfigCollection, ConfigTree, ConfigWatcher } from "@quorate/config";
 import { type Client, connect } from "@quorate/core";
 import { ServiceRegistry } from "@quorate/registry";
 import { simulate, type World } from "@quorate/testing/simulation";
@@ -9,10 +9,11 @@ async function openViews(client: Client) {
   await client.create("/flags", "{}");
   await new ServiceRegistry(client).register({ name: "orders", address: "10.0.0.1", port: 80 });
   const [watcher, tree] = [await ConfigWatcher.open(client, "/flags"), await ConfigTree.open(client, "/flags")];
+  const collection = await ConfigCollection.open(client, "/tenants");
   const registry = new ServiceRegistry(client);
   const [service, list] = [await registry.discover("orders"), await registry.services()];
-  const close = () => Promise.all([watcher.close(), tree.close(), registry.close()]);
-  return { client, watcher, tree, service, list, close };
+  const close = () => Promise.all([watcher.close(), tree.close(), collection.close(), registry.close()]);
+  return { client, watcher, tree, collection, service, list, close };
 }
 
 type Views = Awaited<ReturnType<typeof openViews>>;
@@ -35,6 +36,10 @@ const reads: Use[] = [
   ["ConfigWatcher.version", "config /flags", ({ watcher }) => watcher.version],
   ["ConfigTree.value", "config /flags", ({ tree }) => tree.value],
   ["ConfigTree.version", "config /flags", ({ tree }) => tree.version],
+  ["ConfigCollection.get()", "config /tenants", ({ collection }) => collection.get("a")],
+  ["ConfigCollection.keys()", "config /tenants", ({ collection }) => collection.keys()],
+  ["ConfigCollection.size", "config /tenants", ({ collection }) => collection.size],
+  ["iterating over a ConfigCollection", "config /tenants", ({ collection }) => [...collection]],
   ["Service.instances", "service /services/orders", ({ service }) => service.instances],
   ["ServiceNames.names", "service list /services", ({ list }) => list.names],
 ];
@@ -42,6 +47,7 @@ const subscriptions: Use[] = [
   ["ConfigWatcher.on()", "config /flags", ({ watcher }) => watcher.on("change", () => {})],
   ["ConfigWatcher.watch()", "config /flags", ({ watcher }) => watcher.watch().next()],
   ["ConfigTree.watch()", "config /flags", ({ tree }) => tree.watch().next()],
+  ["ConfigCollection.on()", "config /tenants", ({ collection }) => collection.on("change", () => {})],
   ["Service.watch()", "service /services/orders", ({ service }) => service.watch().next()],
   ["ServiceNames.watch()", "service list /services", ({ list }) => list.watch().next()],
 ];
@@ -122,9 +128,9 @@ test("views never warn after drain()", async () => {
 });
 
 test("a late report() and a check of stale do not warn after close()", async () => {
-  const warnings = await warningsOf(async ({ service, watcher, close }, world) => {
+  const warnings = await warningsOf(async ({ service, watcher, collection, close }, world) => {
     await service.run(() => close().then(() => world.run("61s")));
-    expect([service.stale, watcher.stale]).toEqual([true, true]);
+    expect([service.stale, watcher.stale, collection.stale]).toEqual([true, true, true]);
   });
   expect(warnings).toEqual([]);
 });

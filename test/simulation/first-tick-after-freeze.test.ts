@@ -1,4 +1,4 @@
-import { ConfigTree, ConfigWatcher } from "@quorate/config";
+import { ConfigCollection, ConfigTree, ConfigWatcher } from "@quorate/config";
 import { type Client, connect } from "@quorate/core";
 import { watchOnce } from "@quorate/core/internal";
 import { LeaderLatch } from "@quorate/leader";
@@ -91,6 +91,15 @@ describe.each(["pause", "suspend"] as const)("in the first tick after %s()", (fa
         await sleep(10_000);
         for (const { stale, ageMs } of configs) expect([stale, ageMs]).toEqual([false, 0]);
       }
+    }));
+
+  test("a collection of configurations is stale", () =>
+    inProcess(async (client, freeze) => {
+      const collection = await ConfigCollection.open(client, "/config");
+      await freeze();
+      expect(collection.stale).toBe(true);
+      await sleep(10_000);
+      expect(collection.stale).toBe(false);
     }));
 
   test("an ephemeral node and a registration are absent", () =>

@@ -1,6 +1,6 @@
 /** A getter that reads the deadline gives up a session that an unread response would have saved. Only those that say so may. */
 
-import { ConfigTree, ConfigWatcher } from "@quorate/config";
+import { ConfigCollection, ConfigTree, ConfigWatcher } from "@quorate/config";
 import { type Client, connect } from "@quorate/core";
 import { LeaderLatch } from "@quorate/leader";
 import { EphemeralNode, Group } from "@quorate/liveness";
@@ -78,6 +78,7 @@ const recipes: Record<string, (client: Client) => Promise<Record<string, object>
   }),
   ConfigWatcher: async (client) => ({ config: await ConfigWatcher.open(client, "/a", { default: 1 }) }),
   ConfigTree: async (client) => ({ config: await ConfigTree.open(client, "/a", { default: {} }) }),
+  ConfigCollection: async (client) => ({ config: await ConfigCollection.open(client, "/a") }),
   EphemeralNode: async (client) => ({ node: await EphemeralNode.keep(client, "/a") }),
   Group: async (client) => {
     const recipe = new Group(client, "/a");

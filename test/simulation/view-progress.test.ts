@@ -1,4 +1,4 @@
-import { ConfigTree, ConfigWatcher } from "@quorate/config";
+import { ConfigCollection, ConfigTree, ConfigWatcher } from "@quorate/config";
 import { type Client, connect } from "@quorate/core";
 import { Mutex } from "@quorate/lock";
 import { ServiceRegistry } from "@quorate/registry";
@@ -24,6 +24,10 @@ const views: Record<string, (client: Client) => Promise<ReadView>> = {
   async ConfigTree(client) {
     const tree = await ConfigTree.open(client, "/config");
     return () => ({ stale: tree.stale, isCurrent: (tree.value as { value: number }).value === 1 });
+  },
+  async ConfigCollection(client) {
+    const collection = await ConfigCollection.open(client, "/config");
+    return () => ({ stale: collection.stale, isCurrent: collection.get("value") === 1 });
   },
   async "a discovered service"(client) {
     const service = await new ServiceRegistry(client).discover("orders");

@@ -1,4 +1,4 @@
-import { ConfigTree, ConfigWatcher } from "@quorate/config";
+import { ConfigCollection, ConfigTree, ConfigWatcher, deleteConfig } from "@quorate/config";
 import type { Client } from "@quorate/core";
 import { createInspector } from "@quorate/inspector";
 import { LeaderLatch } from "@quorate/leader";
@@ -211,6 +211,13 @@ export const calls: Readonly<Record<string, Call | readonly Call[]>> = {
 
   "ConfigWatcher.open()": disconnected(({ client, options }) => ConfigWatcher.open(client, path, options)),
   "ConfigTree.open()": disconnected(({ client, options }) => ConfigTree.open(client, path, options)),
+  "ConfigCollection.open()": disconnected(({ client, options }) => ConfigCollection.open(client, path, options)),
+  "configCollection.sync()": async ({ client, options, disconnect }) => {
+    const collection = await ConfigCollection.open(client, path);
+    await disconnect();
+    return () => collection.sync(options);
+  },
+  "deleteConfig()": disconnected(({ client, options }) => deleteConfig(client, path, options)),
   "configWatcher.watch()": on(
     (client) => ConfigWatcher.open(client, path, { default: 1 }),
     (config, { options }) => config.watch(options),

@@ -1,4 +1,4 @@
-import { ConfigTree } from "@quorate/config";
+import { ConfigCollection, ConfigTree } from "@quorate/config";
 import { type Client, connect } from "@quorate/core";
 import { MultiLock, Mutex, ReadWriteLock, Semaphore } from "@quorate/lock";
 import { EmbeddedServer } from "@quorate/testing";
@@ -33,6 +33,12 @@ describe.each([false, true])("ConfigTree with springCloud: %s", (springCloud) =>
     await using tree = await ConfigTree.open(client, "/c", { springCloud });
     expect(tree.value).toEqual({ size: springCloud ? "8" : 8 });
   });
+});
+
+test.each(Object.entries(locks))("ConfigCollection skips the contenders of %s", async (_, lock) => {
+  await lock("/c");
+  await using collection = await ConfigCollection.open(client, "/c");
+  expect([[...collection], collection.invalid.size]).toEqual([[["size", 8]], 0]);
 });
 
 test("ConfigTree skips a semaphore's permits, but not a setting with a similar name", async () => {
