@@ -1,5 +1,13 @@
-import { ConfigWatcher } from "@quorate/config";
-import { type Client, type ConnectOptions, connect, creatorAcl, type DriverSession, readAcl } from "@quorate/core";
+import { ConfigWatcher, deleteConfig } from "@quorate/config";
+import {
+  type Client,
+  type ConnectOptions,
+  connect,
+  creatorAcl,
+  type DriverSession,
+  readAcl,
+  wireDriver,
+} from "@quorate/core";
 import { LeaderLatch } from "@quorate/leader";
 import { Mutex } from "@quorate/lock";
 import { native } from "@quorate/native";
@@ -105,6 +113,19 @@ describe("the native driver rejects with UNSUPPORTED and names the default drive
     const opened = ConfigWatcher.open(client, "/with/history", { default: 1, history: 4 });
     expect(await failureOf(opened)).toMatchObject(unsupported);
     expect(await client.exists("/with")).toBeUndefined();
+  });
+
+  test.for(["a version", "a history"])("in deleteConfig() with %s, and changes no znode", async (need) => {
+    const path = `/delete-${need.slice(2)}`;
+    await using writer = await connect(server.connectString, { driver: wireDriver() });
+    const history = need === "a history" ? 4 : undefined;
+    await using config = await ConfigWatcher.open(writer, path, { default: 0, history });
+    const written = await config.set(1);
+    const stats = () => Promise.all([writer.exists(path), writer.exists(`/.history${path}`)]);
+    const before = await stats();
+    const version = need === "a version" ? written : undefined;
+    expect(await failureOf(deleteConfig(client, path, { version }))).toMatchObject(unsupported);
+    expect(await stats()).toEqual(before);
   });
 });
 

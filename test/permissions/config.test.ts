@@ -1,6 +1,6 @@
 import { join } from "node:path";
-import { ConfigTree, ConfigWatcher } from "@quorate/config";
-import { creatorAcl, openAcl } from "@quorate/core";
+import { ConfigCollection, ConfigTree, ConfigWatcher, deleteConfig } from "@quorate/config";
+import { creatorAcl, digestAcl, openAcl, Permission } from "@quorate/core";
 import { expect, test } from "vitest";
 import { temporaryDirectory } from "../../packages/config/test/support/temporary-directory.ts";
 import { eventually } from "../support/eventually.ts";
@@ -93,4 +93,71 @@ test("ConfigTree keeps an unreadable znode's last value in its layer, also after
   await eventually(() => config.value["size"] === 3);
   await alice.setAcl(roots[1] as string, creatorAcl);
   await expect(ConfigTree.open(bob, roots)).rejects.toMatchObject({ code: "NO_AUTH", path: roots[1] });
+});
+
+test("ConfigCollection lists unreadable children, and keeps the last value of one that becomes unreadable", async () => {
+  const { alice, bob, path } = scene;
+  const at = `${path}/tenants`;
+  const readOnly = { acl: [...creatorAcl, digestAcl("bob", "secret", Permission.read)] };
+  await alice.create(at, null, readOnly);
+  await alice.create(`${at}/ann`, "1", readOnly);
+  await alice.create(`${at}/secret`, "9");
+  await using tenants = await ConfigCollection.open(bob, at);
+  await tenants.sync();
+  expect([[...tenants], tenants.unreadable, tenants.stale]).toEqual([[["ann", 1]], [`${at}/secret`], false]);
+  await alice.setAcl(`${at}/ann`, creatorAcl);
+  await alice.set(`${at}/ann`, "2");
+  await eventually(() => tenants.stale);
+  expect(tenants.get("ann")).toBe(1);
+  expect(tenants.unreadable).toContain(`${at}/ann`);
+  await alice.setAcl(`${at}/ann`, readOnly.acl);
+  await eventually(() => !tenants.stale && tenants.get("ann") === 2);
+  await alice.setAcl(at, creatorAcl);
+  await expect(ConfigCollection.open(bob, at)).rejects.toMatchObject({ code: "NO_AUTH", path: at });
+});
+
+/** What docs/operating/security.md lists for deleteConfig(), by the path below the scene's. */
+const permissionsOfDelete = {
+  "/config": Permission.delete,
+  "/config/app": Permission.read | Permission.create | Permission.delete,
+  "/config/.history": Permission.delete,
+  "/config/.history/app": Permission.read | Permission.create | Permission.delete,
+};
+
+/** Writes a configuration with a history, and gives bob only these permissions. */
+async function writeWith(permissions: Readonly<Record<string, number>>) {
+  const { alice, path } = scene;
+  await alice.create(`${path}/config`);
+  await using config = await ConfigWatcher.open(alice, `${path}/config/app`, { default: 0, history: 3 });
+  const version = await config.set(1);
+  for (const [suffix, granted] of Object.entries(permissions)) {
+    const ofBob = granted === 0 ? [] : [digestAcl("bob", "secret", granted)];
+    await alice.setAcl(path + suffix, [...creatorAcl, ...ofBob]);
+  }
+  return { at: config.path, history: `${path}/config/.history/app`, version };
+}
+
+test("deleteConfig() needs only the documented permissions", async () => {
+  const { alice, bob } = scene;
+  const { at, history, version } = await writeWith(permissionsOfDelete);
+  await deleteConfig(bob, at, { version });
+  expect([await alice.exists(at), await alice.exists(history)]).toEqual([undefined, undefined]);
+});
+
+test.for([
+  ["delete", "/config"],
+  ["read", "/config/app"],
+  ["create", "/config/app"],
+  ["delete", "/config/app"],
+  ["delete", "/config/.history"],
+  ["read", "/config/.history/app"],
+  ["delete", "/config/.history/app"],
+] as const)("deleteConfig() without the %s permission on %s rejects, and deletes nothing", async ([name, suffix]) => {
+  const { alice, bob } = scene;
+  const permissions = { ...permissionsOfDelete, [suffix]: permissionsOfDelete[suffix] & ~Permission[name] };
+  const { at, history, version } = await writeWith(permissions);
+  const entries = await alice.children(history);
+  await expect(deleteConfig(bob, at, { version })).rejects.toMatchObject({ code: "NO_AUTH" });
+  expect(await alice.exists(at)).toMatchObject({ mzxid: version.mzxid, numChildren: 0 });
+  expect(await alice.children(history)).toEqual(entries);
 });

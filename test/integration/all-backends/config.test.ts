@@ -1,8 +1,8 @@
 import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { ConfigTree, ConfigWatcher, type InvalidConfig } from "@quorate/config";
-import { type Client, connect, digestAcl } from "@quorate/core";
+import { ConfigCollection, ConfigTree, ConfigWatcher, deleteConfig, type InvalidConfig } from "@quorate/config";
+import { type Client, connect, digestAcl, znodePath } from "@quorate/core";
 import { afterEach, beforeEach, describe, expect, inject, test } from "vitest";
 import { watchersBelow } from "../../support/client/watched-paths.ts";
 import { eventually } from "../../support/eventually.ts";
@@ -226,4 +226,75 @@ describe("ConfigTree", () => {
     await eventually(() => !("db" in tree.value));
     expect(seen.slice(0, 3)).toEqual(["changed db.host", "added db.port", "added x.y.z"]);
   });
+});
+
+describe("ConfigCollection", () => {
+  test("validates each child alone, and reflects another server's writes after sync()", async () => {
+    const child = (key: string): string => `${path}/${znodePath`${key}`}`;
+    await observer.create(child("ann@example.com"), '{"n": 1}', { parents: true });
+    await observer.create(child("bob"), '{"n": "one"}');
+    await using tenants = await ConfigCollection.open(await connectTo(1), path, { schema });
+    const stateAfterSync = async () => {
+      await tenants.sync();
+      return { values: Object.fromEntries(tenants), invalid: [...tenants.invalid.keys()] };
+    };
+    expect(await stateAfterSync()).toEqual({ values: { "ann@example.com": { n: 1 } }, invalid: ["bob"] });
+
+    await observer.set(child("ann@example.com"), "");
+    await observer.set(child("bob"), '{"n": 2}');
+    expect(await stateAfterSync()).toEqual({
+      values: { "ann@example.com": { n: 1 }, bob: { n: 2 } },
+      invalid: ["ann@example.com"],
+    });
+
+    await observer.delete(child("ann@example.com"));
+    await observer.delete(child("bob"));
+    await observer.create(child("bob"), "{");
+    expect(await stateAfterSync()).toEqual({ values: {}, invalid: ["bob"] });
+  });
+});
+
+describe("deleteConfig()", () => {
+  async function childrenOf(at: string): Promise<readonly string[]> {
+    await observer.sync(at, { quorum: true });
+    return observer.children(at);
+  }
+
+  test("deletes a configuration without a history, and then rejects with NO_NODE", async () => {
+    const client = await connectTo(1);
+    await observer.create(path, '{"n": 1}');
+    await deleteConfig(client, path);
+    expect(await childrenOf(root)).toEqual([]);
+    await expect(deleteConfig(client, path)).rejects.toMatchObject({ code: "NO_NODE" });
+  });
+
+  test("deletes a configuration with its history, and keeps the history of its sibling", async () => {
+    await using config = await ConfigWatcher.open(observer, path, { default: 0, history: 3 });
+    await using sibling = await ConfigWatcher.open(observer, `${root}/other`, { default: 0, history: 3 });
+    await Promise.all([config.set(1), config.set(2), sibling.set(1)]);
+    await deleteConfig(await connectTo(1), path);
+    expect(await childrenOf(root)).not.toContain("app");
+    expect(await childrenOf(`${root}/.history`)).toEqual(["other"]);
+  });
+
+  test.for([undefined, 3])(
+    "with a version keeps a successor with the same number, if history is %s",
+    async (history) => {
+      const client = await connectTo(1);
+      const write = async () => {
+        await using config = await ConfigWatcher.open(observer, path, { default: 0, history });
+        return await config.set(1);
+      };
+      const first = await write();
+      await deleteConfig(client, path, { version: first });
+      await observer.sync(path, { quorum: true });
+      const successor = await write();
+      expect(successor.version).toBe(first.version);
+      await expect(deleteConfig(client, path, { version: first })).rejects.toMatchObject({ code: "BAD_VERSION" });
+      expect(await stored()).toMatch(/^1\s*$/);
+      await deleteConfig(client, path, { version: successor });
+      expect(await childrenOf(root)).not.toContain("app");
+      expect(await observer.exists(`${root}/.history/app`)).toBeUndefined();
+    },
+  );
 });
