@@ -1,4 +1,5 @@
 import { NoNodeError } from "@quorate/core";
+import { historyPathOf } from "@quorate/core/internal";
 import type { Command } from "commander";
 import {
   awaitWrite,
@@ -57,7 +58,18 @@ export function remove(): Command {
       ? `deleted ${safeLine(path)}`
       : `${safeLine(path)} does not exist${await encodedPathHint(run, path)}`;
     out.applied({ path, deleted: isDeleted }, () => out.line(text));
+    await warnOfHistory(run, command, path);
   });
+}
+
+/** A history lies outside the subtree, and its copies of the value may contain secrets. */
+async function warnOfHistory(run: Connected, command: Command, path: string): Promise<void> {
+  const history = historyPathOf(path);
+  if ((await optionalRead(run, (options) => run.client.exists(history, options))) === undefined) return;
+  // Loaded late, because it imports the inspector.
+  const { commandLine } = await import("../cli/command-line.ts");
+  const remedy = commandLine(command, ["config", "delete", path]);
+  run.out.warn(safeLine(`earlier versions stay readable in the history ${history}; to delete them, run: ${remedy}`));
 }
 
 /** A recursive deletion is not atomic, so its error says how far it got. */

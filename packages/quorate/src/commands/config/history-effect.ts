@@ -2,8 +2,8 @@ import { catchNoAuth, historyPathOf, parentPath } from "@quorate/core/internal";
 import { type HistoryHazard, historyHazardAt } from "@quorate/inspector/parts";
 import type { Command } from "commander";
 import type { Connected } from "../../cli/command.ts";
+import { commandLine } from "../../cli/command-line.ts";
 import { safeLine } from "../../cli/safe-text.ts";
-import { commandLine } from "./rollout.ts";
 
 /** What a write's history means for the programs that list the znode's directory. */
 export interface HistoryEffect {
