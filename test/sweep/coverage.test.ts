@@ -24,7 +24,7 @@ const exempt = {
     /^(decode\w+|contenderOf|runAsOwner|pendingLimit|codecNamed|entryWithEnabled|drainRecordWith|countRemovedItems|jobIdOf|parseItemName|firstPendingRun|nextRuns|runCoordinator)$/,
     /^(leastLoaded|random|roundRobin|sticky|weighted|resolve|dubboWeight|reportedInstance)$/,
     /\.(on|off|states|assertHeld|toJSON|transaction)$/,
-    /^(Schedule\.next|Service\.(pick|report|run|resolve))$/,
+    /^(ConfigCollection\.(get|keys)|Schedule\.next|Service\.(pick|report|run|resolve))$/,
   ],
   isNotPublic: [
     /^(instanceReader|ServiceRegistry\.hasDiscovered)$/,

@@ -1,4 +1,4 @@
-import { type ConfigVersion, ConfigWatcher, restoreConfigVersion } from "@quorate/config";
+import { type ConfigVersion, ConfigWatcher, deleteConfig, restoreConfigVersion } from "@quorate/config";
 import type { Client } from "@quorate/core";
 import { path, privateAcl, type Row, readTree, rowsOf, type Step, valueIn } from "./row.ts";
 
@@ -58,6 +58,30 @@ export const configRows: readonly Row[] = [
         call: (b) => b.edit(addKey).then(valueIn),
       },
       { name: "ConfigWatcher.edit() after the first write", before: undefined, write: turnOn, call: editOff },
+      { name: "deleteConfig() after a write", write: turnOn, call: (_, s) => deleteConfig(s.clientB, path) },
+      {
+        name: "deleteConfig() after the first write",
+        before: undefined,
+        write: turnOn,
+        call: (_, s) => deleteConfig(s.clientB, path),
+      },
+      {
+        name: "deleteConfig() with the old version",
+        write: turnOn,
+        call: (_, s) => deleteConfig(s.clientB, path, { version: s.old }),
+        rejects: "BAD_VERSION",
+      },
+      {
+        name: "deleteConfig() with A's version",
+        write: turnOn,
+        call: (_, s) => deleteConfig(s.clientB, path, { version: s.latest }),
+      },
+      {
+        name: "deleteConfig() after a delete",
+        write: (_, s) => deleteConfig(s.clientA, path),
+        call: (_, s) => deleteConfig(s.clientB, path),
+        rejects: "NO_NODE",
+      },
     ]),
   ),
   ...rowsOf<Config, Saved>(setupWith(5), [

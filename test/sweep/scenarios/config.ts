@@ -1,4 +1,12 @@
-import { type ConfigInstance, ConfigTree, ConfigWatcher, instanceReader, restoreConfigVersion } from "@quorate/config";
+import {
+  ConfigCollection,
+  type ConfigInstance,
+  ConfigTree,
+  ConfigWatcher,
+  deleteConfig,
+  instanceReader,
+  restoreConfigVersion,
+} from "@quorate/config";
 import { expect } from "vitest";
 import type { Scenario } from "../support/scenario.ts";
 import { textAt } from "../support/steps.ts";
@@ -47,6 +55,24 @@ export const configScenarios: readonly Scenario[] = [
       },
   },
   {
+    name: "deleteConfig",
+    start:
+      ({ client, other, writes }) =>
+      async (round) => {
+        const [path, head] = [`/deleted-${round}`, `/.history/deleted-${round}`];
+        await using config = await ConfigWatcher.open(other, path, { default: 0, history: 5 });
+        const version = await config.set(1);
+        await writes(
+          (call) => deleteConfig(client, path, { version, ...call }),
+          async () => {
+            const isDeleted = (await other.exists(path)) === undefined;
+            expect((await other.exists(head)) === undefined).toBe(isDeleted);
+            return isDeleted;
+          },
+        );
+      },
+  },
+  {
     name: "ConfigWatcher that reports",
     start:
       ({ client, other, opens, reads, until }) =>
@@ -83,6 +109,24 @@ export const configScenarios: readonly Scenario[] = [
         await until(() => shows('{"a":1}'));
         await other.transaction().delete(`${path}/a`).create(`${path}/b`, "2").commit();
         await until(() => shows('{"b":2}'));
+      },
+  },
+  {
+    name: "ConfigCollection",
+    start:
+      ({ client, other, opens, reads, until }) =>
+      async (round) => {
+        const path = `/collection-${round}`;
+        await other.create(`${path}/a`, "1", { parents: true });
+        const collection = await opens((call) => ConfigCollection.open(client, path, call));
+        const shows = (json: string): boolean =>
+          collection.unreadable.length > 0 || JSON.stringify([...collection]) === json;
+        await until(() => shows('[["a",1]]'));
+        await other.transaction().delete(`${path}/a`).create(`${path}/b`, "2").commit();
+        await reads(
+          (call) => collection.sync(call),
+          () => expect(shows('[["b",2]]')).toBe(true),
+        );
       },
   },
 ];
