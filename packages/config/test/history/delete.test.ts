@@ -84,8 +84,9 @@ test.for([`${path}/child`, `${guards}/child`, `${head}/0000000001/child`])(
   },
 );
 
-test("deleteConfig() rejects the root", async () => {
+test("deleteConfig() rejects the root, and an unknown option", async () => {
   const { client } = await arrange();
+  await expect(deleteConfig(client, path, { versoin: 1 } as never)).rejects.toMatchObject({ code: "INVALID_ARGUMENT" });
   await expect(deleteConfig(client, "/")).rejects.toMatchObject({ code: "INVALID_ARGUMENT", op: "deleteConfig" });
 });
 
@@ -97,10 +98,12 @@ describe("while another client writes", () => {
     [deleteCommit, "a number"],
   ] as const)("deleteConfig() keeps a successor created before transaction %i if version is %s", async ([at, form]) => {
     const { client, stored, recreate, version } = await arrange();
+    const logged = vi.spyOn(client.logger, "error");
     beforeCommits(client, { [at]: () => recreate() });
     const deleting = deleteConfig(client, path, { version: form === "a number" ? version.version : version });
     await expect(deleting).rejects.toMatchObject({ code: "BAD_VERSION" });
     expect(await stored()).toEqual([path]);
+    expect(logged).not.toHaveBeenCalled();
   });
 
   test("deleteConfig() with a version rejects after a write just before its transaction", async () => {
@@ -142,6 +145,34 @@ describe("while another client writes", () => {
       expect(await stored()).toEqual([]);
     },
   );
+
+  test("deleteConfig() keeps a successor that has the guard of another call", async () => {
+    const { client, other, recreate, version } = await arrange();
+    let mayEnd = false;
+    let second: Promise<void> | undefined;
+    const commitsOfOther = beforeCommits(other, { [deleteCommit]: () => eventually(() => mayEnd) });
+    beforeCommits(client, {
+      [deleteCommit]: async () => {
+        await recreate();
+        second = deleteConfig(other, path);
+        await eventually(() => commitsOfOther() === deleteCommit);
+      },
+    });
+    const logged = vi.spyOn(client.logger, "error");
+    await expect(deleteConfig(client, path, { version })).rejects.toMatchObject({ code: "BAD_VERSION" });
+    expect(await other.children(guards)).toHaveLength(1);
+    expect(logged).not.toHaveBeenCalled();
+    mayEnd = true;
+    await second;
+  });
+
+  test("deleteConfig() removes its guard from a history whose znode is created again with a child", async () => {
+    const { client, other, stored } = await arrange(3);
+    await other.delete(path);
+    beforeCommits(client, { [guardCommit]: () => other.create(`${path}/child`, null, { parents: true }) });
+    await expect(deleteConfig(client, path)).rejects.toMatchObject({ code: "NOT_EMPTY" });
+    expect(await stored()).toEqual([...withHistory, `${path}/child`].toSorted());
+  });
 
   test("deleteConfig() rejects with NO_NODE after a delete just before its guard", async () => {
     const { client, other } = await arrange();
@@ -233,6 +264,34 @@ describe("after a failure", () => {
     const deleting = deleteConfig(client, path, { signal: controller.signal });
     await expect(deleting).rejects.toMatchObject({ code: "ABORTED", outcome });
     await eventually(async () => (await stored()).length === withHistory.length);
+  });
+
+  test("deleteConfig() removes its guard before it rejects with ABORTED", async () => {
+    const { client } = await arrange();
+    const controller = new AbortController();
+    const remove = vi.spyOn(client, "delete");
+    beforeCommits(client, { [deleteCommit]: () => controller.abort() });
+    await expect(deleteConfig(client, path, { signal: controller.signal })).rejects.toMatchObject({ code: "ABORTED" });
+    expect(remove).toHaveResolvedTimes(1);
+  });
+
+  test("deleteConfig() removes the guard's directory although that request is lost", async () => {
+    const { server, client, stored, write, version } = await arrange();
+    server.failNext({ op: "delete", path: guards, when: "before" });
+    beforeCommits(client, { [deleteCommit]: () => write(2) });
+    await expect(deleteConfig(client, path, { version })).rejects.toMatchObject({ code: "BAD_VERSION" });
+    await eventually(async () => (await stored()).length === 1);
+  });
+
+  test("deleteConfig() rejects without waiting for a slow cleanup, and logs its failure", async () => {
+    const { client, write, version } = await arrange();
+    let failCleanup = (_error: Error): void => {};
+    const logged = vi.spyOn(client.logger, "error");
+    vi.spyOn(client, "delete").mockReturnValueOnce(new Promise((_, reject) => (failCleanup = reject)));
+    beforeCommits(client, { [deleteCommit]: () => write(2) });
+    await expect(deleteConfig(client, path, { version })).rejects.toMatchObject({ code: "BAD_VERSION" });
+    failCleanup(new Error("denied"));
+    await eventually(() => logged.mock.calls[0]?.[0] === `failed to delete ${guards}`);
   });
 
   test("deleteConfig() aborted after a conflict rejects as not-applied", async () => {
