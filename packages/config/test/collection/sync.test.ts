@@ -3,6 +3,7 @@ import { describe, expect, test, vi } from "vitest";
 import { lag, setUp } from "../../../../test/simulation/support/lagging-member.ts";
 import { sleep } from "../../../../test/support/sleep.ts";
 import { ConfigCollection } from "../../src/index.ts";
+import { LatestDecoder } from "../../src/live/latest-decoder.ts";
 import { createMany, schema, slowSchema, withChildren } from "./fixture.ts";
 
 describe.for([
@@ -130,6 +131,16 @@ describe("during a slow validation", () => {
       expect(limits.get("a")).toEqual({ rate: 4 });
     }));
 
+  test("sync() resolves if the write that is queued after it cannot be decoded", () =>
+    withChildren(async ({ client, admin, world }) => {
+      await using limits = await ConfigCollection.open(client, "/t", { schema: slowSchema });
+      await admin.set("/t/a", '{"rate":3}');
+      await world.run("1s");
+      await admin.set("/t/a", "{");
+      await limits.sync({ timeoutMs: 5_000 });
+      expect([limits.get("a"), [...limits.invalid.keys()]]).toEqual([{ rate: 3 }, ["a"]]);
+    }));
+
   test.for([1, 2])("sync() rejects when the collection is closed, after %i writes", (writes) =>
     withChildren(async ({ client, admin, world }) => {
       const limits = await ConfigCollection.open(client, "/t", { schema: slowSchema });
@@ -149,5 +160,33 @@ test("sync() of a closed collection rejects without waiting for a server", () =>
     await limits.close();
     ensemble.pause(1);
     await expect(limits.sync({ timeoutMs: 1_000 })).rejects.toMatchObject({ code: "CLOSED" });
+    ensemble.resume(1);
+  }));
+
+test.for([
+  ["a synchronous", schema],
+  ["an asynchronous", slowSchema],
+] as const)("sync() visits no child that %s schema has validated, and leaves no subscription", ([, childSchema]) =>
+  withChildren(async ({ client, admin, world }) => {
+    await using limits = await ConfigCollection.open(client, "/t", { schema: childSchema });
+    await admin.set("/t/a", '{"rate":5}');
+    await world.run("1s");
+    await admin.delete("/t/a");
+    using whenDecoded = vi.spyOn(LatestDecoder.prototype, "whenDecoded");
+    const states = vi.spyOn(client, "states");
+    await limits.sync();
+    expect(whenDecoded).not.toHaveBeenCalled();
+    expect(states.mock.calls).toMatchObject([[{ signal: { aborted: true } }]]);
+  }),
+);
+
+test("sync() stops waiting for a server when it times out", () =>
+  withChildren(async ({ client, ensemble, world }) => {
+    await using limits = await ConfigCollection.open(client, "/t");
+    const sync = vi.spyOn(client, "sync");
+    ensemble.pause(1);
+    await expect(limits.sync({ timeoutMs: 1_000 })).rejects.toMatchObject({ code: "TIMEOUT" });
+    await world.run(10);
+    expect(sync.mock.settledResults).toMatchObject([{ type: "rejected" }]);
     ensemble.resume(1);
   }));
