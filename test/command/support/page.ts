@@ -57,8 +57,12 @@ export async function openInspector(
     open: (view) => page.getByRole("link", { name: view, exact: true }).click(),
     async confirm(button, verb) {
       await page.getByRole("button", { name: button }).first().click();
-      await page.getByRole("dialog").getByRole("button", { name: verb }).click();
-      await page.getByRole("dialog").waitFor({ state: "detached" });
+      const dialog = page.getByRole("dialog");
+      await dialog.getByRole("button", { name: verb }).click();
+      await dialog.waitFor({ state: "detached" }).catch(async (cause: unknown) => {
+        const alerts = await dialog.getByRole("alert").allTextContents();
+        throw new Error(`the dialog stayed open: ${alerts.join(" ")}\n${serving.stderr}`, { cause });
+      });
     },
     [Symbol.asyncDispose]: close,
   };
