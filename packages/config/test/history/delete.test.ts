@@ -1,4 +1,4 @@
-import { type Client, type ConnectOptions, digestAcl, Permission, wireDriver } from "@quorate/core";
+import { type Client, ClosedError, type ConnectOptions, digestAcl, Permission, wireDriver } from "@quorate/core";
 import { describe, expect, test, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
@@ -28,6 +28,11 @@ async function arrange(history?: number, clientOptions?: ConnectOptions) {
     await write(2, keep);
   };
   return { server, open, client, other, write, stored, recreate, version: await write(1, history) };
+}
+
+function driverWithout(capability: string) {
+  const wire = wireDriver();
+  return { ...wire, capabilities: new Set([...wire.capabilities].filter((name) => name !== capability)) };
 }
 
 /** The first transaction creates the guard, and the second one deletes. */
@@ -306,6 +311,27 @@ describe("after a failure", () => {
     await expect(deleting).rejects.toMatchObject({ code: "ABORTED", outcome: "not-applied" });
   });
 
+  test("deleteConfig() deletes the empty directory that a crashed call has left, also without containers", async () => {
+    const { client, other, stored, write } = await arrange(3, { driver: driverWithout("containers") });
+    await deleteConfig(client, path);
+    await write(2, 3);
+    await other.create(guards);
+    await deleteConfig(client, path);
+    expect(await stored()).toEqual([]);
+  });
+
+  test("deleteConfig() rejects as not-applied if a read loses its response", async () => {
+    const { server, client } = await arrange(3, { retry: false });
+    server.failNext({ op: "exists", path, when: "after" });
+    await expect(deleteConfig(client, path)).rejects.toMatchObject({ code: "CONNECTION_LOSS", outcome: "not-applied" });
+  });
+
+  test("deleteConfig() rejects as not-applied if the client closes while the guard's create is in flight", async () => {
+    const { client } = await arrange(3);
+    beforeCommits(client, { [guardCommit]: () => Promise.reject(new ClosedError("closed", { outcome: "unknown" })) });
+    await expect(deleteConfig(client, path)).rejects.toMatchObject({ code: "CLOSED", outcome: "not-applied" });
+  });
+
   test("the server deletes the guard and its directory if the client closes during deleteConfig()", async () => {
     const { server, client, stored } = await arrange(3);
     const logged = vi.spyOn(client.logger, "error");
@@ -351,8 +377,7 @@ test("a ConfigTree keeps the znode's value while deleteConfig() has a guard that
 });
 
 describe("with a driver that has no transactions", () => {
-  const wire = wireDriver();
-  const driver = { ...wire, capabilities: new Set([...wire.capabilities].filter((name) => name !== "transactions")) };
+  const driver = driverWithout("transactions");
   const unsupported = { code: "UNSUPPORTED", op: "deleteConfig", message: expect.stringContaining("default driver") };
 
   test("deleteConfig() deletes a znode without a history, but rejects a version", async () => {
