@@ -195,8 +195,8 @@ describe("while another client writes", () => {
   test("of eight concurrent deleteConfig() calls, one succeeds and the others reject with NO_NODE", async () => {
     const { open, stored, version } = await arrange(3);
     const clients = await Promise.all(Array.from({ length: 8 }, () => open()));
-    const ends = clients.map((client) => deleteConfig(client, path, { version }).catch(({ code }) => code));
-    expect((await Promise.all(ends)).toSorted()).toEqual([...Array(7).fill("NO_NODE"), undefined]);
+    const ends = clients.map((client) => deleteConfig(client, path, { version }).catch(({ code }) => String(code)));
+    expect((await Promise.all(ends)).filter((code) => code !== undefined)).toEqual(Array(7).fill("NO_NODE"));
     expect(await stored()).toEqual([]);
   });
 });
