@@ -33,7 +33,8 @@ test("config delete fails before its question if it cannot delete the path", asy
   await client.create("/ephemeral", "1", { mode: "ephemeral" });
   await calledJson(["queue", "put", "/queue", "1"], options);
   const statusOf = async (...args: string[]) => (await called(["config", "delete", ...args], options)).status;
-  expect(await statusOf("/")).toBe(2);
+  const root = await called(["config", "delete", "/"], options);
+  expect(root).toMatchObject({ status: 2, stderr: "quorate: the root cannot be deleted\n" });
   expect(await statusOf("/missing")).toBe(3);
   expect(await statusOf("/early", "--version", "1")).toBe(4);
   expect(await statusOf("/ephemeral")).toBe(4);
