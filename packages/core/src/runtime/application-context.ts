@@ -2,7 +2,7 @@ import { type AsyncLocalStorage, AsyncResource } from "node:async_hooks";
 import { sharedState } from "./realm.ts";
 
 /** The storages that mark a call as nested in another one, such as in a lock's `run()` or in a job. */
-export const nestingStorages: Set<AsyncLocalStorage<unknown>> = sharedState("nesting-storages", () => new Set());
+const nestingStorages = sharedState("nesting-storages", () => new Set<AsyncLocalStorage<unknown>>());
 
 /** Adds a storage to `nestingStorages` for the life of the process. */
 export function nestingStorage<Store>(storage: AsyncLocalStorage<Store>): AsyncLocalStorage<Store> {

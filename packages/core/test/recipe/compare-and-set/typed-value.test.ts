@@ -32,3 +32,29 @@ test("change() starts after the client's earlier change of the znode, also throu
   await Promise.all([change("first"), change("second")]);
   expect(steps).toEqual(["first starts", "first ends", "second starts", "second ends"]);
 });
+
+test("a promise has as many properties beside the changes of 100 znodes as beside one", async () => {
+  const options = { format: new Format(builtInCodecs.json), InvalidError };
+  // Before Node.js 24, each enabled AsyncLocalStorage adds a property to every new promise.
+  const countProperties = async (): Promise<number> => {
+    await flushMicrotasks();
+    return Object.getOwnPropertySymbols(Promise.resolve()).length;
+  };
+  const change = (index: number): Promise<number> =>
+    new TypedValue(opened.client, `/${index}`, options).change("set", {}, countProperties);
+  const alone = await change(0);
+  expect(Math.max(...(await Promise.all(Array.from({ length: 100 }, (_, index) => change(index)))))).toBe(alone);
+});
+
+test("change() does not wait for its own znode's enclosing change, also inside another znode's change", async () => {
+  const options = { format: new Format(builtInCodecs.json), InvalidError };
+  const change = (path: string, attempt: () => Promise<string>): Promise<string> =>
+    new TypedValue(opened.client, path, options).change("set", {}, attempt);
+  const steps: string[] = [];
+  const step = async (name: string): Promise<string> => String(steps.push(name));
+  await Promise.all([
+    change("/a", () => change("/b", () => change("/a", () => step("nested")))),
+    change("/a", () => step("later")),
+  ]);
+  expect(steps).toEqual(["nested", "later"]);
+});
