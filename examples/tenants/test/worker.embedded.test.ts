@@ -1,4 +1,5 @@
 import { ConfigCollection } from "@quorate/config";
+import { digestAcl } from "@quorate/core";
 import { Shards } from "@quorate/shards";
 import { EmbeddedServer, FaultProxy } from "@quorate/testing";
 import { expect, test } from "vitest";
@@ -37,11 +38,14 @@ test("ownTenants() starts no removed tenant and no old settings if a shard retur
   expect(started.toSorted()).toEqual(["edited: new", "recreated: new"]);
 });
 
-test("runWorker() rejects before it takes a shard if most tenants are invalid", async () => {
+test("runWorker() rejects before it takes a shard if most tenants are invalid or unreadable", async () => {
   await using server = await EmbeddedServer.start();
   await using client = await connectQuietly(server.connectString);
   await createTenant(client, "valid", { source: "orders" });
-  for (const id of ["acme", "globex"]) await client.create(configPath(id), '{ "keyOfAnotherSchema": 1 }');
-  await expect(runWorker(client, new Recorder().backend("a"))).rejects.toThrow("got 2 invalid and 1 valid");
+  await client.create(configPath("acme"), '{ "keyOfAnotherSchema": 1 }');
+  await client.create(configPath("globex"), "{}", { acl: [digestAcl("admin", "secret")] });
+  await expect(runWorker(client, new Recorder().backend("a"))).rejects.toThrow(
+    "got 1 valid, 1 invalid and 1 unreadable",
+  );
   expect(await client.exists(shardsPath)).toBeUndefined();
 });

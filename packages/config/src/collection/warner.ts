@@ -30,11 +30,11 @@ export class CollectionWarner {
     if (this.#isOpen || this.#invalidCount <= maxInvalidWarningsOfOpen) warnOfInvalid(this.#logger, path, invalid);
   }
 
-  onOpened(root: string): void {
+  onOpened(root: string, unreadableCount: number): void {
     this.#isOpen = true;
     const nodes = this.#firstNodes.splice(0);
     this.#decodingWarner.check(nodes);
-    if (nodes.length === 0) this.#logger.info(`config ${root}: no child is stored`);
+    if (nodes.length + unreadableCount === 0) this.#logger.info(`config ${root}: no child is stored`);
     if (this.#invalidCount > maxInvalidWarningsOfOpen) {
       this.#logger.warn(`config ${root}: ${this.#invalidCount} children are invalid`);
     }

@@ -1,37 +1,10 @@
 import { AsyncLocalStorage } from "node:async_hooks";
-import { connect, type Transport, wireDriver } from "@quorate/core";
-import { ErrorCode } from "@quorate/core/internal";
+import { connect } from "@quorate/core";
 import { describe, expect, test, vi } from "vitest";
 import * as z from "zod";
-import { testLogger } from "../../../../test/support/logger.ts";
-import { zookeeperForTest } from "../../../../test/support/zookeeper.ts";
 import { ConfigTree, ConfigWatcher } from "../../src/index.ts";
+import { openFailingClient, poison } from "../support/failing-client.ts";
 import { readers, revokeRead, slowSchema, withConfig } from "./fixture.ts";
-
-const poison = '"poison"';
-
-/** A client that receives a permanent error in place of each response that contains `poison`. */
-async function openFailingClient() {
-  const { server, open } = await zookeeperForTest();
-  const transport: Transport = {
-    resolve: (host) => server.transport.resolve(host),
-    connect: (target, events) =>
-      server.transport.connect(target, {
-        ...events,
-        data(chunk) {
-          for (let rest = Buffer.from(chunk); rest.length > 0; ) {
-            const frame = rest.subarray(0, 4 + rest.readInt32BE(0));
-            rest = rest.subarray(frame.length);
-            // The error code follows the length, the xid and the zxid.
-            if (frame.includes(poison)) frame.writeInt32BE(ErrorCode.BAD_ARGUMENTS, 16);
-            events.data(frame);
-          }
-        },
-      }),
-  };
-  const logger = testLogger({ error: vi.fn() });
-  return { client: await open({ driver: wireDriver({ transport }), logger }), logger };
-}
 
 describe.each(readers)("%s", (_name, open) => {
   test("open() rejects with the server's permanent error", async () => {
