@@ -1,4 +1,4 @@
-import type { Client } from "@quorate/core";
+import { type Client, digestAcl } from "@quorate/core";
 import { expect, test } from "vitest";
 import { zookeeperForFile } from "../support/zookeeper.ts";
 import { called, calledJson, QuorateProcess } from "./support/quorate.ts";
@@ -77,4 +77,17 @@ test("delete warns of a history that it leaves behind, and names the command tha
   expect(await stored("/plain")).toEqual([false, false]);
   await client.create("/plain");
   expect(await called(["delete", "/plain"], options)).toMatchObject({ status: 0, stderr: "" });
+});
+
+test("config delete does not claim to delete a history if there is none at the default path", async () => {
+  await client.create("/single", "1");
+  const result = await called(["config", "delete", "/single"], { ...options, input: "y\n" });
+  expect(result).toMatchObject({ status: 0, stdout: "deleted /single\n" });
+  expect(result.stderr).toContain("Permanently delete /single (version 0)?");
+});
+
+test("delete also warns of a history that it may not read", async () => {
+  await write("/hidden");
+  await client.setAcl("/.history/hidden", [digestAcl("admin", "secret")]);
+  expect((await called(["delete", "/hidden"], options)).stderr).toContain("run: quorate config delete /hidden");
 });

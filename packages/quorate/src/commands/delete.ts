@@ -1,5 +1,5 @@
 import { NoNodeError } from "@quorate/core";
-import { historyPathOf } from "@quorate/core/internal";
+import { catchNoAuth, historyPathOf } from "@quorate/core/internal";
 import type { Command } from "commander";
 import {
   awaitWrite,
@@ -65,7 +65,8 @@ export function remove(): Command {
 /** A history lies outside the subtree, and its copies of the value may contain secrets. */
 async function warnOfHistory(run: Connected, command: Command, path: string): Promise<void> {
   const history = historyPathOf(path);
-  if ((await optionalRead(run, (options) => run.client.exists(history, options))) === undefined) return;
+  const found = await optionalRead(run, (options) => catchNoAuth(run.client.exists(history, options)));
+  if (found === undefined) return;
   // Loaded late, because it imports the inspector.
   const { commandLine } = await import("../cli/command-line.ts");
   const remedy = commandLine(command, ["config", "delete", path]);
