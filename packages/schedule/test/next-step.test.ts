@@ -117,6 +117,17 @@ describe("nextStep() with a run whose process has died", () => {
     expect(summarize(step)).toEqual(["run 03:00", "03:00 interrupted", "03:00 running"]);
     expect(step).toMatchObject({ state: { settledUntil: time("03:00") } });
   });
+
+  // The last release records no end for a stop, and counts every earlier attempt in `reruns`.
+  it.each([
+    { last: "a stop of the last release", endedAt: undefined, expected: "note" },
+    { last: "a stop of this release", endedAt: "03:20", expected: "run" },
+  ])("keeps the last release's count for maxReruns, after $last", ({ endedAt, expected }) => {
+    const first = ran("03:00", "03:00", undefined, "interrupted");
+    const second = { ...ran("03:00", "03:10", endedAt, "running"), reruns: 1 };
+    const context = contextAt("03:30", { onInterrupted: "rerun", maxReruns: 1 });
+    expect(nextStep(stateOf("03:00", first, second), context).kind).toBe(expected);
+  });
 });
 
 describe("nextStep() with a changed spec", () => {
