@@ -33,7 +33,7 @@ test("change() starts after the client's earlier change of the znode, also throu
   expect(steps).toEqual(["first starts", "first ends", "second starts", "second ends"]);
 });
 
-test("a promise has as many properties beside the changes of 100 znodes as beside one", async () => {
+test("a promise has as many properties during the changes of 100 znodes as during one", async () => {
   const options = { format: new Format(builtInCodecs.json), InvalidError };
   // Before Node.js 24, each enabled AsyncLocalStorage adds a property to every new promise.
   const countProperties = async (): Promise<number> => {
