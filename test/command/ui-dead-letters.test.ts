@@ -84,7 +84,7 @@ describe.skipIf(!hasChromium)("dead letters and shard owners in quorate ui", () 
     await expectOrders(11, ...downFrom(150, 99));
   });
 
-  test("lists each shard under one session if two members have the same id", async () => {
+  test("marks the old session, and lists each shard once, if two members have the same id", async () => {
     await using other = await connect(inject("zookeeper").connectString);
     const stop = new AbortController();
     const runs = [client, other].map((member) =>
@@ -97,7 +97,7 @@ describe.skipIf(!hasChromium)("dead letters and shard owners in quorate ui", () 
       // Only the newest member with an id gets shards.
       await filter("worker");
       await eventually(async () =>
-        expect(await page.locator(".shards .age").allInnerTexts()).toEqual(["0 shards", "12 shards"]),
+        expect(await page.locator(".shards .age").allInnerTexts()).toEqual(["old session, 0 shards", "12 shards"]),
       );
     } finally {
       stop.abort();

@@ -15,10 +15,19 @@ export function ShardsRow({ item }: { readonly item: ShardsItem }): JSX.Element 
   const known = new Set(members.map(keyOf));
   // An owner that is leaving may no longer be a member.
   const leaving = Object.values(owners).filter((owner) => !known.has(keyOf(owner)) && known.add(keyOf(owner)));
+  const rows = [...members, ...leaving];
+  const oldestFirst = rows.toSorted((a, b) => a.sinceMs - b.sinceMs);
+  const newestSessionById = new Map(oldestFirst.map(({ id, session }) => [id, session]));
   return (
     <ul class="shards">
-      {[...members, ...leaving].map((member) => (
-        <Owner key={member.path} member={member} shards={byOwner.get(keyOf(member)) ?? []} isLarge={count > maxCells} />
+      {rows.map((member) => (
+        <Owner
+          key={member.path}
+          member={member}
+          isOld={member.session !== newestSessionById.get(member.id)}
+          shards={byOwner.get(keyOf(member)) ?? []}
+          isLarge={count > maxCells}
+        />
       ))}
       {without.length > 0 && (
         <li>
@@ -37,15 +46,20 @@ function keyOf({ session, id }: Participant): string {
 
 interface OwnerProps {
   readonly member: Participant;
+  /** Whether a member with the same id has joined later, in another session. */
+  readonly isOld: boolean;
   readonly shards: readonly number[];
   readonly isLarge: boolean;
 }
 
-function Owner({ member, shards, isLarge }: OwnerProps): JSX.Element {
+function Owner({ member, isOld, shards, isLarge }: OwnerProps): JSX.Element {
   return (
     <li>
       <ParticipantChip participant={member} as={shards.length === 0 ? "waits" : "holds"}>
-        <span class="age">{counted(shards.length, "shard")}</span>
+        <span class="age">
+          {isOld && "old session, "}
+          {counted(shards.length, "shard")}
+        </span>
       </ParticipantChip>
       <Shards of={shards} isLarge={isLarge} />
     </li>
