@@ -52,8 +52,8 @@ describe.skipIf(!hasChromium)("the inspector after a bad write or a server pause
     return page.locator(".config-editor [role=alert], dialog[open]").innerText();
   }
 
-  test.each([[["db\n  host: a\n"]], [["[db:\n  host: a\n"]], [["db\n  host: a\n", "db\n  host: b\n"]]])(
-    "Save validates in the format of the last valid version after the broken %j",
+  test.each([[["db\n  host: a\n"]], [["db\n  host: a\n", "db\n  host: b\n"]]])(
+    "Save validates in the format of the last document after the plain text %j",
     async (broken) => {
       const path = await editAfter('{"db":1}', "db:\n  host: a\n", ...broken);
       expect(await page.locator(".config-editor option:checked").textContent()).toBe("YAML (detected)");
@@ -63,6 +63,38 @@ describe.skipIf(!hasChromium)("the inspector after a bad write or a server pause
       expect(Buffer.from((await client.get(path)).data ?? []).toString()).toBe("db:\n  host: c\n");
     },
   );
+
+  test.each([
+    ["name = shop\nlimit: 1\n", "properties"],
+    ['{"error":"not found"}', "JSON"],
+    ["[name: shop\nlimit: 1\n", "JSON"],
+  ])("Save requires a choice of format after %j has replaced YAML as %s", async (bad, format) => {
+    const [good, repaired] = ["name: shop\nlimit: 1\n", "name: shop\nlimit: 2\n"];
+    const path = await editAfter(good, bad);
+    const stored = async (): Promise<string> => Buffer.from((await client.get(path)).data ?? []).toString();
+    expect(await page.locator(".config-editor").innerText()).toContain(
+      `The current text looks like ${format}, but the previous one like YAML.`,
+    );
+    await page.getByRole("textbox").fill(repaired);
+    expect(await page.getByRole("button", { name: "Save…" }).isDisabled()).toBe(true);
+    await page.getByRole("combobox", { name: "Format" }).selectOption("yaml");
+    expect(await save("name = shop\nlimit: 2\n")).toContain("Not saved: the text is not valid yaml");
+    expect(await stored()).toBe(bad);
+    await page.getByRole("textbox").fill(repaired);
+    await ui.confirm("Save…", "Save");
+    expect(await stored()).toBe(repaired);
+  });
+
+  test("an open editor requires a choice of format after another client writes another format", async () => {
+    const path = await editAfter("a: 1", "a: 2");
+    await page.getByRole("textbox").fill("a: 3");
+    const button = page.getByRole("button", { name: "Save…" });
+    expect(await button.isDisabled()).toBe(false);
+    await client.set(path, '{"error":"not found"}');
+    await page.getByText("Version 2 was saved while you were editing").waitFor();
+    expect(await page.locator(".config-editor option:checked").textContent()).toBe("Choose…");
+    expect(await button.isDisabled()).toBe(true);
+  });
 
   test("Roll back removes the advice to roll back from an open editor", async () => {
     const path = await editAfter("city: Bonn", "city: Köln");

@@ -58,6 +58,45 @@ test.each([
   expect(await textAt(path)).toBe(text);
 });
 
+/** Stores `first` in the history, and then `second` as a tool that keeps no history does. */
+async function overwritten(first: string, second: string): Promise<{ path: string; version: number }> {
+  const path = await stored("");
+  await inspection.change({ do: "edit-config", path, text: first, version: 0, format: "text" });
+  await client.set(path, second);
+  return { path, version: 2 };
+}
+
+test.each([
+  ["a: off\nb: 1", "a = off\nb: 1", "properties", "yaml"],
+  ["a: off\nb: 1", '{"error":"not found"}', "json", "yaml"],
+  ["10s", '{"error":"not found"}', "json", "text"],
+] as const)("edit-config requires a format after %j was overwritten with %j", async (good, bad, format, previous) => {
+  const target = await overwritten(good, bad);
+  expect((await inspection.configVersions(target.path))[0]).toMatchObject({ format, previousFormat: previous });
+  const message = expect.stringContaining(`looks like ${format}, but the previous one like ${previous}`);
+  for (const text of [good, `${bad}\n`]) {
+    const change = inspection.change({ do: "edit-config", ...target, text });
+    await expect(change).rejects.toMatchObject({ code: "CHANGE_REFUSED", message });
+  }
+  expect(await textAt(target.path)).toBe(bad);
+  await inspection.change({ do: "edit-config", ...target, text: good, format: previous });
+  expect(await textAt(target.path)).toBe(good);
+});
+
+test.each([
+  ["a: 1", "a: 2", "a: 3"],
+  ["", "a: 1", "a: 2"],
+  ["port = 80", "port = 80\nhost = db", "port = 81\nhost = db"],
+  ["a: off\nb: 1", "", "a: off\nb: 2"],
+  ["a: off\nb: 1", "not found", "a: off\nb: 2"],
+  ["a: off\nb: 1", "a: off\nb: [", "a: off\nb: 2"],
+])("edit-config requires no format after %j was overwritten with %j", async (first, second, text) => {
+  const target = await overwritten(first, second);
+  expect((await inspection.configVersions(target.path))[0]).not.toHaveProperty("previousFormat");
+  await inspection.change({ do: "edit-config", ...target, text });
+  expect(await textAt(target.path)).toBe(text);
+});
+
 test("roll-back-config of a deleted configuration does not log the use of a default", async () => {
   const info = vi.spyOn(client.logger, "info");
   onTestFinished(() => info.mockRestore());
