@@ -125,6 +125,8 @@ describe.skipIf(!hasChromium)("the inspector after a bad write or a server pause
     const frozenMs = Date.now();
     // The page subscribes again, and so gets an update before the client has detected the freeze.
     await page.evaluate("setTimeout(() => document.dispatchEvent(new Event('visibilitychange')), 500)");
+    // The banner can appear one update before the one that has the time of the last response.
+    await page.getByText("The inspector is disconnected from ZooKeeper.").waitFor();
     const shownMs = Date.parse((await page.locator(".outage time").getAttribute("datetime")) ?? "");
     expect(shownMs).toBeGreaterThan(startedMs);
     expect(shownMs).toBeLessThanOrEqual(frozenMs);
