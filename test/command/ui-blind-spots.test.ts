@@ -1,7 +1,12 @@
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
 import { ConfigWatcher } from "@quorate/config";
 import { type Client, connect } from "@quorate/core";
+import { createInspector } from "@quorate/inspector";
 import { Group } from "@quorate/liveness";
 import { Semaphore } from "@quorate/lock";
+import { Queue } from "@quorate/sync";
 import { EmbeddedServer } from "@quorate/testing";
 import type { Browser, Page } from "playwright-core";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
@@ -58,7 +63,7 @@ describe.skipIf(!hasChromium)("quorate ui", () => {
   test("warns while its path does not exist", async () => {
     await show();
     await expectTexts("main > p, h1", [expect.stringContaining("/app does not exist"), "Cannot rule out problems"]);
-    await expectTitle("incomplete · Quorate");
+    await expectTitle("incomplete · /app · Quorate");
     await client.create("/app", null);
     await expectTexts(".unchecked, h1", ["No problems"]);
   });
@@ -94,6 +99,76 @@ describe.skipIf(!hasChromium)("quorate ui", () => {
     await show("/", "/staging");
     await expectTexts("header .path", ["chroot /staging"]);
     await expectTitle("/staging · Quorate");
+  });
+
+  test("names the subtree after the chroot in the header and the title", async () => {
+    await client.create("/staging/app", null, { parents: true });
+    await show("/app", "/staging");
+    await expectTexts("header .path", ["chroot /staging", "subtree /app"]);
+    await expectTitle("/staging/app · Quorate");
+  });
+
+  test("shows a path outside the subtree unchanged in the heading", async () => {
+    await client.create("/prod/app", null, { parents: true });
+    await show("/prod");
+    for (const path of ["/staging/config/app", "/production", "/", "/prod/app"]) {
+      await page.evaluate(`location.hash = "#tree${path}"`);
+      await expectTexts("h1", [path]);
+    }
+  });
+
+  test("lists the root of the subtree as a configuration once it has a history", async () => {
+    await client.create("/prod/settings", "1", { parents: true });
+    await show("/prod/settings", "", "--allow-changes");
+    await page.getByRole("navigation", { name: "Views" }).getByText("Configuration").click();
+    await page.getByText("No configuration found").waitFor();
+    await using config = await ConfigWatcher.open(client, "/prod/settings", { history: 5 });
+    await config.set(2);
+    await expectTexts("nav[aria-label=Configurations] a", ["/prod/settings"]);
+    await expectTexts(".versions strong", ["1", "0"]);
+    await page.locator(".versions button").last().click();
+    await page.getByRole("button", { name: "Roll back to version 0…" }).click();
+    await page.getByRole("dialog").getByRole("button", { name: "Roll back" }).click();
+    await eventually(() => config.value === 1);
+  });
+
+  /** Gives the page a problem whose advice has one command. */
+  async function createDeadLetter(path: string): Promise<void> {
+    const queue = new Queue<string>(client, path);
+    await queue.put("job");
+    await (await queue.take()).deadLetter();
+  }
+
+  test("a command has the servers and the chroot of QUORATE_CONNECT, and no password or hash", async () => {
+    await createDeadLetter("/staging/jobs");
+    const connectString = `${server.connectString}/staging`;
+    const acl = "digest:anna:dGhlIGhhc2ggb2YgYSBzZWNyZXQ=:cdrwa";
+    serving = new QuorateProcess(["ui", "--no-open", "--default-acl", acl], {
+      connect: connectString,
+      env: { QUORATE_AUTH: "digest:anna:secret" },
+    });
+    await serving.waitForOutput(/^http:.*$/m);
+    await page.goto(serving.stdout.trim());
+    expect(await page.locator(".command code").textContent()).toBe(
+      `quorate --connect ${connectString} queue list /jobs`,
+    );
+  });
+
+  test("a command of a mounted inspector has its client's servers and chroot, and no password", async () => {
+    await createDeadLetter("/staging/jobs");
+    const connectString = `${server.connectString}/staging`;
+    await using own = await connect(connectString, {
+      auth: [{ scheme: "digest", username: "anna", password: "secret" }],
+    });
+    await using web = createServer().listen(0, "127.0.0.1");
+    await once(web, "listening");
+    await using inspector = await createInspector(own);
+    web.on("request", inspector.handle);
+    await page.goto(`http://127.0.0.1:${(web.address() as AddressInfo).port}/`);
+    const line = await page.locator(".command code").textContent();
+    // An open connection would delay the close of the HTTP server.
+    await page.close();
+    expect(line).toBe(`quorate --connect ${connectString} queue list /jobs`);
   });
 
   test("lists members that resemble queue items or instances as a group, and has no tiles for unused recipes", async () => {

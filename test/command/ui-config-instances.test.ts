@@ -65,11 +65,15 @@ describe.skipIf(!hasChromium)("the instances of a configuration in Chromium", ()
     await expectRows([["orders-1", "applied", "uses version 0", ""]]);
   });
 
-  test("says that the instances are outside an inspector whose root is the configuration", async () => {
-    await client.create(`${parent}/config`, "{}");
-    await using own = await openInspector(inject("zookeeper").connectString, ["--path", `${parent}/config`]);
+  test("an inspector whose root is the configuration lists its instances and reports a rejection", async () => {
+    const root = `${parent}/settings`;
+    await client.create(root, "{}");
+    await using _ = await ConfigWatcher.open(client, root, { report: { id: "web-1" } });
+    await using own = await openInspector(inject("zookeeper").connectString, ["--path", root]);
+    await client.set(root, "{");
+    await eventually(async () => expect(await own.page.locator("h1").innerText()).toBe("1 problem"));
     await own.open("Configuration");
-    await eventually(async () => expect(await own.page.getByText("Inspect the parent of this znode").count()).toBe(1));
+    await own.page.getByRole("region", { name: "Instances" }).getByText("web-1").waitFor();
   });
 });
 

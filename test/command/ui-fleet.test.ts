@@ -144,7 +144,7 @@ describe.skipIf(!hasChromium)("a fleet in Chromium", () => {
     await filter("Now", "");
     await ui.page.getByRole("link", { name: "missing znode" }).click();
     await ui.page.getByRole("list", { name: "Versions" }).getByRole("button").last().click();
-    await ui.page.getByText("Restore version 0 from the history with quorate config rollback ").waitFor();
+    await ui.page.getByText(/Restore version 0 from the history with quorate --connect \S+ config rollback /).waitFor();
     expect(await ui.page.getByRole("button", { name: /Roll back|Edit/ }).count()).toBe(0);
     await quorate(["config", "rollback", limits, "0"], { connect: inject("zookeeper").connectString });
     await eventually(() => expect(watcher.value).toBe(1));

@@ -74,7 +74,7 @@ describe.skipIf(!hasChromium)("quorate ui with 100 problems", () => {
       ),
     );
     await page.locator(".tile", { hasText: "stalled, 10 waiting, and 59 more problems" }).waitFor();
-    expect(await page.title()).toBe("100 problems · Quorate");
+    expect(await page.title()).toBe(`100 problems · ${path} · Quorate`);
   });
 
   test("links a problem to its row beyond the first rows, and names the row's buttons", async () => {

@@ -33,11 +33,12 @@ export interface InspectorOptions extends InspectionOptions {
  * inspection.
  *
  * The inspector keeps the name and stat of every znode in memory, so set `path` for a large tree. It uses one
- * persistent watch, or a watch on each znode if the servers have no persistent watches.
+ * persistent watch, or a watch on each znode if the servers have no persistent watches. With `path`, it also watches
+ * that znode's configuration history and reports.
  *
  * To validate edits of YAML and TOML, install `yaml` and `smol-toml`; `quorate ui` includes both. The commands in the
- * page's advice lack connection options, so add yours. If your login responds with 401 or 403, the page shows the body,
- * provided that it is one short line without HTML.
+ * page's advice have the client's servers and chroot; add your credentials and TLS options. If your login responds with
+ * 401 or 403, the page shows the body, provided that it is one short line without HTML.
  *
  * @example
  * ```ts
@@ -48,19 +49,19 @@ export interface InspectorOptions extends InspectionOptions {
  * ```
  */
 export function createInspector(client: Client, options: InspectorOptions = {}): Promise<Inspector> {
-  return openInspector(client, options, undefined);
+  return openInspector(client, options, []);
 }
 
 /**
  * `createInspector()` for `quorate ui`.
  *
- * @param commandOptions the command's connection options, which the page repeats in each command that it advises
+ * @param commandOptions the options that follow `--connect` in each command that the page advises
  * @internal
  */
 export async function openInspector(
   client: Client,
   options: InspectorOptions,
-  commandOptions: readonly string[] | undefined,
+  commandOptions: readonly string[],
 ): Promise<Inspector> {
   checkObject(options, { op: "createInspector" });
   const { authorOf, ...others } = options;

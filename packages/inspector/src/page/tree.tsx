@@ -54,6 +54,8 @@ async function loadZnode(path: string, signal: AbortSignal): Promise<ZnodeView |
 /** Breadcrumbs from the inspected subtree's root to a znode. */
 function Crumbs({ path }: { readonly path: string }): JSX.Element {
   const start = root.value;
+  // A typed URL can name a path outside the subtree, whose ancestors the page cannot show either.
+  if (start !== "/" && !`${path}/`.startsWith(`${start}/`)) return <span>{path}</span>;
   const names = path
     .slice(start.length)
     .split("/")
