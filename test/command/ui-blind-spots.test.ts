@@ -217,7 +217,7 @@ describe.skipIf(!hasChromium)("quorate ui", () => {
     await page.getByRole("searchbox").fill("absent");
     expect(await page.locator(".nothing").innerText()).toContain("first 500");
     await client.close();
-    await expectTexts(".nothing", ["No matches."]);
+    await expectTexts(".nothing", ["No matches. Search the znodes in Tree"]);
   });
 
   test("keeps the banner after a reconnect until it has read the tree again", async () => {

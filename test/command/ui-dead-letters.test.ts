@@ -2,7 +2,7 @@ import { type Client, connect } from "@quorate/core";
 import { Shards } from "@quorate/shards";
 import { Queue } from "@quorate/sync";
 import type { Page } from "playwright-core";
-import { describe, expect, inject, test } from "vitest";
+import { beforeAll, describe, expect, inject, onTestFinished, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
 import { hasChromium, type InspectorPage, useInspector } from "./support/page.ts";
 
@@ -41,6 +41,31 @@ describe.skipIf(!hasChromium)("dead letters and shard owners in quorate ui", () 
     await page.getByText("101 to 150 of 150").waitFor();
     await press("Newer");
     await expectOrders(...downFrom(150, 100));
+  });
+
+  test("Enter on Older and on Newer keeps the focus at the last and the first page", async () => {
+    for (const [name, range] of [
+      ["Older", "101 to 150 of 150"],
+      ["Newer", "1 to 100 of 150"],
+    ] as const) {
+      await page.getByRole("button", { name }).press("Enter");
+      await page.getByText(range).waitFor();
+      expect(await page.locator("button:focus:enabled").allInnerTexts()).toEqual([name]);
+      expect(await page.getByRole("button", { name }).isDisabled()).toBe(true);
+    }
+  });
+
+  test("one request finds the queues and the pages that match a filter", async () => {
+    const routes = new Set<string>();
+    page.on("request", (request) => {
+      const { pathname, searchParams } = new URL(request.url());
+      if (searchParams.get("text") === "card") routes.add(pathname);
+    });
+    await filter("card");
+    await press("Show 95 more");
+    await press("Older");
+    await expectOrders(...downFrom(50, 50));
+    expect([...routes]).toHaveLength(1);
   });
 
   test("the filter lists only the matching dead letters, and offers no action on the hidden ones", async () => {
@@ -82,6 +107,63 @@ describe.skipIf(!hasChromium)("dead letters and shard owners in quorate ui", () 
     await page.getByText("1 to 100 of 101").waitFor();
     await page.locator("#queue [aria-busy=false]").waitFor();
     await expectOrders(11, ...downFrom(150, 99));
+  });
+
+  describe("with long payloads", () => {
+    const reasons = (): Promise<string[]> => page.locator("#queue .failure > p:nth-child(2)").allInnerTexts();
+
+    beforeAll(async () => {
+      const invoices = new Queue<object>(client, `${path}/invoices`);
+      for (const [length, order, reason] of [
+        [330, "INV-7731", "declined"],
+        [5_000, "INV-9000", "upload failed"],
+      ] as const) {
+        await invoices.put({ note: "x".repeat(length), order });
+        await (await invoices.take()).deadLetter({ reason });
+      }
+    });
+
+    test("the filter finds a dead letter by a part of its payload that the page does not show", async () => {
+      await filter("INV-7731");
+      await eventually(async () => expect(await reasons()).toEqual(["declined"]));
+    });
+
+    test("the filter `failed` matches only the dead letters that contain the word", async () => {
+      await filter("failed");
+      await eventually(async () => expect(await reasons()).toEqual(["upload failed"]));
+    });
+
+    test("the filter names the queues whose payloads it has not fully searched, also if it has matches", async () => {
+      for (const text of ["INV-9000", "INV-7731"]) {
+        await filter(text);
+        await eventually(async () =>
+          expect(await page.locator(".unsearched").allInnerTexts()).toEqual([
+            expect.stringContaining(`Not fully searched: 1 dead letter in ${path}/invoices.`),
+          ]),
+        );
+      }
+    });
+
+    test("the filter reports a failed search of the dead letters instead of no matches", async () => {
+      await page.route(/dead-letters\?/, (route) => route.fulfill({ status: 502 }));
+      onTestFinished(() => page.unrouteAll());
+      await filter("absent");
+      await eventually(async () =>
+        expect(await page.locator(".unsearched, .nothing").allInnerTexts()).toEqual([
+          "Cannot search the dead letters: the inspector responded with status 502",
+        ]),
+      );
+    });
+  });
+
+  test('a filter without matches links to the same search in "Tree"', async () => {
+    await client.create(`${path}/a&b`, "shared value");
+    await filter("a&b");
+    const link = page.locator(".nothing").getByRole("link");
+    await eventually(async () => expect(await link.count()).toBe(1));
+    await link.click();
+    await page.getByRole("link", { name: `${path}/a&b` }).waitFor();
+    await ui.open("Now");
   });
 
   test("marks the old session, and lists each shard once, if two members have the same id", async () => {

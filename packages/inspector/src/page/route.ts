@@ -77,11 +77,16 @@ export const search: Parameter = parameter("q");
 
 const filteredViews: readonly View[] = ["now", "time"];
 
+/** A link to a view with the current search text. */
+export function linkToSearch(view: View): string {
+  return `${linkTo(view)}?${new URLSearchParams({ q: search.text.value })}`;
+}
+
 /** A link to a view. "Now" and "Over time" share their filter. */
 export function linkToView(view: View): string {
   const q = search.text.value;
   const isShared = q !== "" && filteredViews.includes(view) && filteredViews.includes(route.value.view);
-  return isShared ? `${linkTo(view)}?${new URLSearchParams({ q })}` : linkTo(view);
+  return isShared ? linkToSearch(view) : linkTo(view);
 }
 
 /** False between a navigation and its `hashchange` event, while the page still shows the previous history entry. */

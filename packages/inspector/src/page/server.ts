@@ -3,7 +3,7 @@ import type {
   ChangeWarning,
   ConfigVersion,
   ErrorBody,
-  FailedPage,
+  FailedPages,
   InvalidText,
   SearchResult,
   TreePage,
@@ -54,10 +54,8 @@ export const server = {
     fetchJson(addressOf("tree", { path, ...(after !== undefined && { after }) })),
   znode: (path: string, signal: AbortSignal): Promise<ZnodeView> => fetchJson(addressOf("znode", { path }), { signal }),
   search: (text: string): Promise<SearchResult> => fetchJson(addressOf("search", { text })),
-  deadLetters: (path: string, text: string, index: number, signal: AbortSignal): Promise<FailedPage> =>
-    fetchJson(addressOf("dead-letters", { path, text, index: String(index) }), { signal }),
-  searchDeadLetters: (text: string, signal: AbortSignal): Promise<readonly string[]> =>
-    fetchJson(addressOf("search-dead-letters", { text }), { signal }),
+  deadLetters: (text: string, indexes: Readonly<Record<string, string>>, signal: AbortSignal): Promise<FailedPages> =>
+    fetchJson(addressOf("dead-letters", { text, ...indexes }), { signal }),
   versions: (path: string): Promise<readonly ConfigVersion[]> => fetchJson(addressOf("versions", { path })),
   change: (change: Change): Promise<Partial<ChangeWarning>> =>
     fetchJson("change", {

@@ -1,13 +1,13 @@
 import type { CachedNode } from "@quorate/core";
 import { fieldsOf, hex, joinPath, nodeName, parentPath, tryParseJson } from "@quorate/core/internal";
 import { type ItemName, jobIdOf, parseItemName } from "@quorate/sync";
-import { textOf } from "../../filter-text.ts";
+import { deadLetterContains, searchedPayloadBytes, textOf } from "../../filter-text.ts";
 import type { FailedItem, FailedPage, QueueItem } from "../../view.ts";
 import type { ZnodeTree } from "./layout.ts";
 
 /** The maximum number of failed items in an update or a page, newest first. */
 const maxListed = 100;
-const maxPayloadBytes = 256;
+const shownPayloadBytes = 256;
 const maxBinaryBytes = 32;
 /** The limit of the queue. */
 const maxReasonLength = 1_024;
@@ -31,7 +31,7 @@ export function cachedDeadLetterData(path: string, data: Uint8Array): Uint8Array
   if (isRecord(path)) return new TextEncoder().encode(reasonIn(data).slice(0, maxReasonLength));
   if (!path.includes("/failed/q") || nodeName(parentPath(path)) !== "failed") return undefined;
   // A copy, because a view would retain the whole payload.
-  return parseItemName(path) && new Uint8Array(data.subarray(0, maxPayloadBytes));
+  return parseItemName(path) && new Uint8Array(data.subarray(0, searchedPayloadBytes));
 }
 
 function reasonIn(record: Uint8Array): string {
@@ -65,27 +65,43 @@ export function describeDeadLetters(
   return { failed, failedCount: all.length, ...(newest && { failedUpTo: String(newest.znode.stat.czxid) }) };
 }
 
-/** The dead letters that contain `text`, ignoring case, in pages of 100. An index after the last page selects that page. */
+/**
+ * The dead letters that contain `text`, ignoring case, in pages of 100. All of them match if the queue's path does. An
+ * index after the last page selects that page.
+ */
 export function deadLetterPage(queue: string, tree: ZnodeTree, text: string, index: number): FailedPage {
   const all = deadLettersIn(queue, tree);
-  const found = text === "" ? all : all.filter(containing(text, queue, tree));
+  const wanted = text.toLowerCase();
+  const { found, unsearched } = textOf(queue).includes(wanted)
+    ? { found: all, unsearched: 0 }
+    : searchIn(all, wanted, queue, tree);
   const lastIndex = Math.max(0, Math.ceil(found.length / maxListed) - 1);
   const shownIndex = Math.min(index, lastIndex);
   const start = shownIndex * maxListed;
   const failed = found.slice(start, start + maxListed).map((letter) => describeDeadLetter(queue, tree, letter));
-  return { failed, index: shownIndex, newer: start, count: found.length };
+  return { failed, index: shownIndex, newer: start, count: found.length, unsearched };
 }
 
-/** Whether a dead letter that the updates omit contains `text`, ignoring case. */
-export function hasUnlistedMatch(queue: string, tree: ZnodeTree, text: string): boolean {
-  return deadLettersIn(queue, tree)
-    .slice(maxListed)
-    .some(containing(text, queue, tree));
+function searchIn(
+  letters: readonly DeadLetter[],
+  wanted: string,
+  queue: string,
+  tree: ZnodeTree,
+): { readonly found: readonly DeadLetter[]; readonly unsearched: number } {
+  const found: DeadLetter[] = [];
+  let unsearched = 0;
+  for (const letter of letters) {
+    const shown = describeDeadLetter(queue, tree, letter);
+    // A binary payload can contain strings too.
+    const cached = Buffer.from(letter.znode.data ?? []).toString();
+    if (deadLetterContains(shown, wanted) || textOf(cached).includes(wanted)) found.push(letter);
+    else if (!isFullySearched(shown)) unsearched++;
+  }
+  return { found, unsearched };
 }
 
-function containing(text: string, queue: string, tree: ZnodeTree): (letter: DeadLetter) => boolean {
-  const wanted = text.toLowerCase();
-  return (letter) => textOf(describeDeadLetter(queue, tree, letter)).includes(wanted);
+function isFullySearched({ payload, bytes }: FailedItem): boolean {
+  return payload !== undefined && payload.binary !== true && bytes <= searchedPayloadBytes;
 }
 
 function describeDeadLetter(queue: string, tree: ZnodeTree, { id, name, znode }: DeadLetter): FailedItem {
@@ -109,7 +125,7 @@ export function describeJob(name: ItemName, znode: CachedNode | undefined): { re
 }
 
 function payloadOf({ data, stat }: CachedNode): NonNullable<FailedItem["payload"]> {
-  const start = data ?? new Uint8Array();
+  const start = data?.subarray(0, shownPayloadBytes) ?? new Uint8Array();
   const isTruncated = start.length < stat.dataLength;
   try {
     // In a stream, a character that the truncation has split is not an error.

@@ -1,17 +1,14 @@
-import { useSignal } from "@preact/signals";
 import type { JSX } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
+import { deadLetterContains } from "../../filter-text.ts";
 import type { FailedItem, FailedPage, QueueItem } from "../../view.ts";
 import { ChangeButton } from "../changes.tsx";
-import { beat } from "../clock.ts";
 import { counted, formatBytes } from "../format.ts";
-import { useLoaded } from "../loaded.ts";
 import { Age, Fold, ParticipantChip } from "../parts.tsx";
 import { linkTo } from "../route.ts";
 import { useExpansion } from "../saved-view.ts";
-import { server } from "../server.ts";
 import { allowChanges } from "../state.ts";
-import { isWantedJob, jobPathsIn, matches, shownAmong, wanted } from "./filter.ts";
+import { deadLetters, isWantedJob, jobPathsIn, matches, shownAmong, wanted } from "./filter.ts";
 import { UserText } from "./user-text.tsx";
 
 const shownFailures = 5;
@@ -70,38 +67,32 @@ function DeadLetters({ item, text }: { readonly item: QueueItem; readonly text: 
   const { path, failedCount } = item;
   const top = useRef<HTMLDivElement>(null);
   const index = useExpansion<number>("page", 0);
-  const changes = useSignal(0);
-  // The updates contain only the newest dead letters. The page loads the others at each beat, and after its own changes.
-  const needsServer = failedCount > item.failed.length && (text !== "" || index.value > 0);
-  const loaded = useLoaded(needsServer ? `${index.value} ${changes.value} ${beat.value}` : "", async (signal) =>
-    needsServer ? server.deadLetters(path, text, index.value, signal) : undefined,
-  );
-  const listed = item.failed.filter(matches);
-  const newest = { failed: listed, index: 0, newer: 0, count: text === "" ? failedCount : listed.length };
-  const page = (needsServer ? loaded.value.value : undefined) ?? newest;
-  const isLoading = needsServer && loaded.value.value === undefined;
-  const lastIndex = Math.max(0, Math.ceil(page.count / item.failed.length) - 1);
-  // Otherwise the next dead letter would bring an emptied page back.
-  useLayoutEffect(() => {
-    if (!isLoading && index.value > lastIndex) index.value = lastIndex;
-  });
+  useLayoutEffect(() => deadLetters.select(path, index), [path]);
+  const isFiltered = !matches(path);
+  const needsServer = isFiltered || index.value > 0;
+  const loaded = needsServer ? deadLetters.pages.value?.[path] : undefined;
+  const listed = isFiltered ? item.failed.filter((letter) => deadLetterContains(letter, text)) : item.failed;
+  const newest = { failed: listed, index: 0, newer: 0, count: isFiltered ? listed.length : failedCount, unsearched: 0 };
+  const page = loaded ?? newest;
+  const isLoading = needsServer && loaded?.index !== index.value;
+  const failure = deadLetters.failure.value;
   const turnTo = (next: number): void => {
     index.value = next;
     top.current?.scrollIntoView({ block: "start" });
   };
   return (
-    <div ref={top} class="dead-letters" aria-busy={isLoading && loaded.failure.value === undefined}>
+    <div ref={top} class="dead-letters" aria-busy={isLoading && failure === undefined}>
       {/* These actions would also apply to the dead letters that the filter hides. */}
-      {(page.count === failedCount || matches(path)) && <AllFailuresActions item={item} />}
-      {!isLoading && page.count < failedCount && !matches(path) && (
+      {(page.count === failedCount || !isFiltered) && <AllFailuresActions item={item} />}
+      {isFiltered && loaded !== undefined && page.count < failedCount && (
         <p class="muted">
           The filter matches {page.count} of {counted(failedCount, "dead letter")}.
         </p>
       )}
-      {needsServer && loaded.failure.value !== undefined && <p class="trouble">{loaded.failure.value}</p>}
+      {needsServer && failure !== undefined && <p class="trouble">{failure}</p>}
       <Fold
         all={page.failed}
-        row={(one) => <FailureRow key={one.item} failure={one} queue={path} done={() => changes.value++} />}
+        row={(one) => <FailureRow key={one.item} failure={one} queue={path} done={() => deadLetters.reload()} />}
         first={shownFailures}
         as="failures"
         footer={page.count > page.failed.length && <Pager page={page} turnTo={turnTo} />}
@@ -113,17 +104,19 @@ function DeadLetters({ item, text }: { readonly item: QueueItem; readonly text: 
 function Pager({ page, turnTo }: { readonly page: FailedPage; readonly turnTo: (index: number) => void }): JSX.Element {
   const { failed, index, newer, count } = page;
   const last = newer + failed.length;
+  // A button with the `disabled` attribute would lose the focus.
+  const button = (label: string, next: number, exists: boolean): JSX.Element => (
+    <button type="button" class="small" aria-disabled={!exists} onClick={() => exists && turnTo(next)}>
+      {label}
+    </button>
+  );
   return (
     <div class="actions">
-      <button type="button" class="small" disabled={index === 0} onClick={() => turnTo(index - 1)}>
-        Newer
-      </button>
+      {button("Newer", index - 1, index > 0)}
       <span class="muted">
         {newer + 1} to {last} of {count}
       </span>
-      <button type="button" class="small" disabled={last === count} onClick={() => turnTo(index + 1)}>
-        Older
-      </button>
+      {button("Older", index + 1, last < count)}
     </div>
   );
 }
