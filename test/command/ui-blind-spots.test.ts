@@ -132,6 +132,24 @@ describe.skipIf(!hasChromium)("quorate ui", () => {
     await eventually(() => config.value === 1);
   });
 
+  test("warns if the reports of the subtree's root are unreadable", async () => {
+    const reports = "/prod/.history/settings@instances";
+    await client.create("/prod/settings", "1", { parents: true });
+    await client.create(reports, null, { parents: true });
+    await client.setAcl(reports, [{ perms: 30, id: { scheme: "world", id: "anyone" } }]);
+    await show("/prod/settings");
+    await expectTexts(".unchecked, h1", [expect.stringContaining(`such as ${reports}`), "Cannot rule out problems"]);
+  });
+
+  test("lists the root of the subtree after its deletion, because its history can restore it", async () => {
+    await using config = await ConfigWatcher.open(client, "/prod/settings", { history: 5, default: 0 });
+    await config.set(1);
+    await client.delete("/prod/settings");
+    await show("/prod/settings");
+    await page.getByRole("navigation", { name: "Views" }).getByText("Configuration").click();
+    await expectTexts("nav[aria-label=Configurations] li > *", ["/prod/settings", "missing"]);
+  });
+
   /** Gives the page a problem whose advice has one command. */
   async function createDeadLetter(path: string): Promise<void> {
     const queue = new Queue<string>(client, path);

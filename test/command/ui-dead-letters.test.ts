@@ -4,6 +4,7 @@ import { Queue } from "@quorate/sync";
 import type { Page } from "playwright-core";
 import { beforeAll, describe, expect, inject, onTestFinished, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
+import { sleep } from "../support/sleep.ts";
 import { hasChromium, type InspectorPage, useInspector } from "./support/page.ts";
 
 describe.skipIf(!hasChromium)("dead letters and shard owners in quorate ui", () => {
@@ -142,6 +143,15 @@ describe.skipIf(!hasChromium)("dead letters and shard owners in quorate ui", () 
           ]),
         );
       }
+    });
+
+    test("the filter says that it is searching, and waits for a search that outlasts a refresh", async () => {
+      await page.route(/dead-letters\?/, (route) => sleep(3_500).then(() => route.continue()));
+      onTestFinished(() => page.unrouteAll({ behavior: "ignoreErrors" }));
+      await filter("inv-773");
+      await page.getByText("searching the dead letters").waitFor();
+      await eventually(async () => expect(await reasons()).toEqual(["declined"]));
+      await page.getByText("searching the dead letters").waitFor({ state: "detached" });
     });
 
     test("the filter reports a failed search of the dead letters instead of no matches", async () => {

@@ -52,22 +52,11 @@ describe.skipIf(!hasChromium)("the inspector after a bad write or a server pause
     return page.locator(".config-editor [role=alert], dialog[open]").innerText();
   }
 
-  test.each([[["db\n  host: a\n"]], [["db\n  host: a\n", "db\n  host: b\n"]]])(
-    "Save validates in the format of the last document after the plain text %j",
-    async (broken) => {
-      const path = await editAfter('{"db":1}', "db:\n  host: a\n", ...broken);
-      expect(await page.locator(".config-editor option:checked").textContent()).toBe("YAML (detected)");
-      expect(await save("db\n  host: c\n")).toContain("Not saved: the text is not valid yaml");
-      await page.getByRole("textbox").fill("db:\n  host: c\n");
-      await ui.confirm("Save…", "Save");
-      expect(Buffer.from((await client.get(path)).data ?? []).toString()).toBe("db:\n  host: c\n");
-    },
-  );
-
   test.each([
     ["name = shop\nlimit: 1\n", "properties"],
     ['{"error":"not found"}', "JSON"],
     ["[name: shop\nlimit: 1\n", "JSON"],
+    ["name\nlimit: 1\n", "plain text"],
   ])("Save requires a choice of format after %j has replaced YAML as %s", async (bad, format) => {
     const [good, repaired] = ["name: shop\nlimit: 1\n", "name: shop\nlimit: 2\n"];
     const path = await editAfter(good, bad);
@@ -83,6 +72,12 @@ describe.skipIf(!hasChromium)("the inspector after a bad write or a server pause
     await page.getByRole("textbox").fill(repaired);
     await ui.confirm("Save…", "Save");
     expect(await stored()).toBe(repaired);
+  });
+
+  test("Save warns if the chosen format is that of the bad write before a repair", async () => {
+    await editAfter("a: 1", '{"error":"not found"}', "a: 2");
+    await page.getByRole("combobox", { name: "Format" }).selectOption("json");
+    expect(await save('{"a":3}')).toContain("The format changes from YAML to JSON.");
   });
 
   test("an open editor requires a choice of format after another client writes another format", async () => {

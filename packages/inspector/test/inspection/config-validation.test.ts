@@ -70,6 +70,7 @@ test.each([
   ["a: off\nb: 1", "a = off\nb: 1", "properties", "yaml"],
   ["a: off\nb: 1", '{"error":"not found"}', "json", "yaml"],
   ["10s", '{"error":"not found"}', "json", "text"],
+  ["a: off\nb: 1", "not found", "text", "yaml"],
 ] as const)("edit-config requires a format after %j was overwritten with %j", async (good, bad, format, previous) => {
   const target = await overwritten(good, bad);
   expect((await inspection.configVersions(target.path))[0]).toMatchObject({ format, previousFormat: previous });
@@ -88,13 +89,20 @@ test.each([
   ["", "a: 1", "a: 2"],
   ["port = 80", "port = 80\nhost = db", "port = 81\nhost = db"],
   ["a: off\nb: 1", "", "a: off\nb: 2"],
-  ["a: off\nb: 1", "not found", "a: off\nb: 2"],
+  ["10s", "20s", "30s"],
   ["a: off\nb: 1", "a: off\nb: [", "a: off\nb: 2"],
 ])("edit-config requires no format after %j was overwritten with %j", async (first, second, text) => {
   const target = await overwritten(first, second);
   expect((await inspection.configVersions(target.path))[0]).not.toHaveProperty("previousFormat");
   await inspection.change({ do: "edit-config", ...target, text });
   expect(await textAt(target.path)).toBe(text);
+});
+
+test("edit-config requires no format for plain text if only an older version has a format", async () => {
+  const { path } = await overwritten('{"error":"not found"}', "10s");
+  await inspection.change({ do: "edit-config", path, text: "20s", version: 2, format: "text" });
+  await inspection.change({ do: "edit-config", path, text: "30s", version: 3 });
+  expect(await textAt(path)).toBe("30s");
 });
 
 test("roll-back-config of a deleted configuration does not log the use of a default", async () => {

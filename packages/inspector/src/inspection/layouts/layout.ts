@@ -3,6 +3,8 @@ import type { Item } from "../../view.ts";
 
 /** Znodes by path, as in a `TreeCache`. */
 export interface ZnodeTree {
+  /** The root. Default `/`. */
+  readonly path?: string;
   get(path: string): CachedNode | undefined;
   /** The names of the children, in no particular order. */
   children(path: string): readonly string[];

@@ -7,7 +7,7 @@ import { presentOf } from "../state.ts";
 
 /**
  * Loads the dead letters that match the filter, and the older pages. The updates contain only the start of the newest
- * ones. One request serves all queues, and is repeated at each beat.
+ * ones. One request serves all queues, and is repeated at each beat unless it is still in flight.
  */
 export class DeadLetterPages {
   /** Undefined until the pages for the current filter have loaded. */
@@ -17,6 +17,7 @@ export class DeadLetterPages {
   readonly #loaded = signal<{ readonly text: string; readonly pages: FailedPages } | undefined>(undefined);
   readonly #indexes = signal<ReadonlyMap<string, Signal<number>>>(new Map());
   readonly #reloads = signal(0);
+  #isInFlight = false;
 
   constructor(filter: ReadonlySignal<string>) {
     const hasDeadLetters = computed(() => presentOf("queue").value.some(({ failedCount }) => failedCount > 0));
@@ -36,11 +37,13 @@ export class DeadLetterPages {
         this.failure.value = undefined;
         return undefined;
       }
-      void beat.value;
       void this.#reloads.value;
       const current = new AbortController();
       void this.#load(text.value, Object.fromEntries(new URLSearchParams(olderPages.value)), current.signal);
       return () => current.abort();
+    });
+    beat.subscribe(() => {
+      if (!this.#isInFlight) this.reload();
     });
   }
 
@@ -57,6 +60,7 @@ export class DeadLetterPages {
   }
 
   async #load(text: string, indexes: Readonly<Record<string, string>>, signal: AbortSignal): Promise<void> {
+    this.#isInFlight = true;
     try {
       const pages = await server.deadLetters(text, indexes, signal);
       if (signal.aborted) return;
@@ -68,6 +72,9 @@ export class DeadLetterPages {
       });
     } catch (error) {
       if (!signal.aborted) this.failure.value = (error as Error).message;
+    } finally {
+      // Otherwise the next request has started, or none is needed.
+      if (!signal.aborted) this.#isInFlight = false;
     }
   }
 }

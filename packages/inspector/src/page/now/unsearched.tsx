@@ -6,6 +6,12 @@ import { deadLetters, wanted } from "./filter.ts";
 
 const maxNamedQueues = 3;
 
+/** Says that the filter's result is not complete yet. */
+export function Searching(): JSX.Element | null {
+  const isSearching = deadLetters.pages.value === undefined && deadLetters.failure.value === undefined;
+  return isSearching ? <span class="muted">searching the dead letters</span> : null;
+}
+
 /** Names the dead letters that the filter may have missed. */
 export function Unsearched(): JSX.Element | null {
   if (wanted.value === "") return null;
