@@ -115,11 +115,11 @@ describe.skipIf(!hasChromium)("dead letters and shard owners in quorate ui", () 
 
     beforeAll(async () => {
       const invoices = new Queue<object>(client, `${path}/invoices`);
-      for (const [length, order, reason] of [
+      for (const [length, invoice, reason] of [
         [330, "INV-7731", "declined"],
         [5_000, "INV-9000", "upload failed"],
       ] as const) {
-        await invoices.put({ note: "x".repeat(length), order });
+        await invoices.put({ note: "x".repeat(length), order: invoice });
         await (await invoices.take()).deadLetter({ reason });
       }
     });

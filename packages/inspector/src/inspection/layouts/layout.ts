@@ -3,7 +3,7 @@ import type { Item } from "../../view.ts";
 
 /** Znodes by path, as in a `TreeCache`. */
 export interface ZnodeTree {
-  /** The root. Default `/`. */
+  /** The root, if it can be missing. */
   readonly path?: string;
   get(path: string): CachedNode | undefined;
   /** The names of the children, in no particular order. */

@@ -59,11 +59,11 @@ export class DeadLetterPages {
     this.#reloads.value++;
   }
 
-  async #load(text: string, indexes: Readonly<Record<string, string>>, signal: AbortSignal): Promise<void> {
+  async #load(text: string, indexes: Readonly<Record<string, string>>, outdated: AbortSignal): Promise<void> {
     this.#isInFlight = true;
     try {
-      const pages = await server.deadLetters(text, indexes, signal);
-      if (signal.aborted) return;
+      const pages = await server.deadLetters(text, indexes, outdated);
+      if (outdated.aborted) return;
       batch(() => {
         this.#loaded.value = { text, pages };
         this.failure.value = undefined;
@@ -71,10 +71,10 @@ export class DeadLetterPages {
         for (const [queue, index] of this.#indexes.value) index.value = pages[queue]?.index ?? 0;
       });
     } catch (error) {
-      if (!signal.aborted) this.failure.value = (error as Error).message;
+      if (!outdated.aborted) this.failure.value = (error as Error).message;
     } finally {
       // Otherwise the next request has started, or none is needed.
-      if (!signal.aborted) this.#isInFlight = false;
+      if (!outdated.aborted) this.#isInFlight = false;
     }
   }
 }
