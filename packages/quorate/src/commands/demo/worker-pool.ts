@@ -9,7 +9,6 @@ const workerFile = fileURLToPath(new URL(`worker${extname(import.meta.url)}`, im
 export interface DemoWorker {
   readonly name: string;
   readonly pid: number;
-  isUp: boolean;
   lock: "starts" | "waits" | "holds" | "-";
   token: string;
   leads: boolean;
@@ -42,7 +41,7 @@ export class WorkerPool {
   start(name: string): DemoWorker {
     // A worker reads the credential files itself, and one of them may be /dev/stdin.
     const child = fork(workerFile, [], { stdio: ["inherit", "ignore", "inherit", "ipc"] });
-    const blank = { isUp: false, lock: "starts", token: "", leads: false, greeting: "", end: undefined } as const;
+    const blank = { lock: "starts", token: "", leads: false, greeting: "", end: undefined } as const;
     const worker: DemoWorker = { name, pid: child.pid ?? 0, ...blank };
     this.workers.push(worker);
     this.#children.set(worker, child);
@@ -92,9 +91,6 @@ function markStopped(worker: DemoWorker, end: "killed" | "ended"): void {
 
 function applyEvent(worker: DemoWorker, event: WorkerEvent): void {
   switch (event.type) {
-    case "ready":
-      worker.isUp = true;
-      break;
     case "waiting":
       worker.lock = "waits";
       break;
@@ -112,6 +108,7 @@ function applyEvent(worker: DemoWorker, event: WorkerEvent): void {
     case "configured":
       worker.greeting = event.greeting;
       break;
+    case "ready":
     case "failed":
       break;
   }

@@ -13,7 +13,6 @@ afterEach(() => {
 const anna: DemoWorker = {
   name: "anna",
   pid: 101,
-  isUp: true,
   lock: "holds",
   token: "4294967301",
   leads: true,
