@@ -94,6 +94,7 @@ test("dev --import preloads an export, including znodes under a restrictive ACL"
 
 test.each([
   [["--version", "2.0"], "must be a release from 3.4 to 3.10"],
+  [["--version", "3.10"], "in the form major.minor.patch"],
   [["--port", "65536"], "up to 65535"],
   [["--import", "/no/such/file"], "cannot read the export"],
 ])("dev %j is a usage error, even with a command", async (args, message) => {

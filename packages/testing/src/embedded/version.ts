@@ -90,7 +90,7 @@ export function resolveVersion(version: string = defaultVersion): ServerVersion 
   const known = Object.values(changes).map(({ fix }) => fix);
   if (line === undefined || !fixes.every((fix) => known.includes(fix))) {
     throw new EmbeddedServerError(
-      `option version must be a release from 3.4 to 3.10, such as 3.4.13, 3.9.6 or 3.8.0+CVE-2024-23944, got ${version}`,
+      `option version must be a release from 3.4 to 3.10 in the form major.minor.patch, such as 3.4.13, 3.9.6 or 3.8.0+CVE-2024-23944, got ${version}`,
     );
   }
   const has = ({ since, fix }: Change): boolean =>
