@@ -23,17 +23,7 @@ export interface HistoryHazard {
  * Returns how a history at `path` can harm Spring or Kafka, if it can.
  *
  * The check misses a nested Spring property if its root is not named `config`, or if its value looks like a document,
- * such as `a=b`. `quorate config set` and `quorate config edit` write a recognized property without a history or an
- * author, and say so, unless its directory already has a history or a report. The inspector makes the history optional.
- * Neither tool uses the other path at which a `ConfigWatcher` can store its history, and a `ConfigWatcher` does not
- * check at all.
- *
- * `--keep` forces a history, also in Kafka's `brokers/topics` and `brokers/ids`, and prints a warning with the command
- * that deletes it again. For Spring, that command deletes only the new history. It leaves an empty `.history`, which a
- * map of strings shows as an empty entry.
- *
- * In any other directory, both tools keep a history. When a change to an existing znode creates the directory's
- * `.history`, the command says so.
+ * such as `a=b`. Only the command and the inspector make this check; a `ConfigWatcher` does not.
  */
 export async function historyHazardAt(
   client: Client,

@@ -5,9 +5,7 @@ import { safeLine } from "./safe-text.ts";
 /**
  * The fencing token that this process has inherited for `path`. Its lease may have ended since.
  *
- * `QUORATE_PATH` and `QUORATE_FENCING_TOKEN` name only the innermost lock. A background command that should wait for
- * its parent must unset `QUORATE_FENCING_TOKEN`. With `-n` above 1, the inner command waits for another holder's
- * permit.
+ * The variables name only the innermost lock, so a lock further out is not recognized.
  */
 export function inheritedToken(path: string): bigint | undefined {
   const { QUORATE_PATH: held, QUORATE_FENCING_TOKEN: token = "" } = process.env;

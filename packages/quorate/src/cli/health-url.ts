@@ -17,16 +17,14 @@ export interface HealthOptions {
 /** @param effect what the process does only while it is healthy */
 export function addHealthOptions(command: Command, effect: string): Command {
   return command
-    .option("--health-url <url>", `${effect} only while a GET of this URL succeeds`)
+    .option(
+      "--health-url <url>",
+      `${effect} only while a GET of this URL returns 2xx within 5 s; follows redirects, and verifies certificates (add a CA with NODE_EXTRA_CA_CERTS); a user and password in the URL are sent as basic authentication, and other users of the machine can see them`,
+    )
     .option("--health-interval <duration>", "interval between health checks (default: 5s)", parseDuration);
 }
 
-/**
- * A check must pass within 5 s. One failure removes the instance of `register`, or the candidate of `lead`. With
- * `--again`, `lead` rejoins when the check passes.
- *
- * @throws UsageError
- */
+/** @throws UsageError */
 export function healthCheckFrom({ healthUrl, healthInterval }: HealthOptions): HealthCheckOptions | undefined {
   return healthUrl === undefined ? undefined : { check: healthCheckOf(healthUrl), intervalMs: healthInterval };
 }
@@ -34,10 +32,6 @@ export function healthCheckFrom({ healthUrl, healthInterval }: HealthOptions): H
 /**
  * Returns a check that rejects unless a GET of the URL ends with a 2xx status. No error contains the URL, which may
  * have a password.
- *
- * The check follows redirects. A user and password in the URL are sent as basic authentication, and other users of the
- * machine can see them in the arguments. Unlike a Kubernetes probe, the check verifies certificates;
- * `NODE_EXTRA_CA_CERTS` adds trusted ones.
  *
  * @throws UsageError
  */

@@ -30,9 +30,6 @@ export function aclToCreate({ acl }: ExportedNode, options: AclOptions): readonl
 /**
  * Checks that an import neither publishes protected data nor locks its users out. Writes nothing.
  *
- * `--default-acl read` or `open` accepts that protected data becomes public. To avoid that, protect the destination
- * with `quorate acl --set`.
- *
  * @returns the znodes that an earlier import has left with a temporary ACL
  * @throws UsageError if the export lacks an ACL that it needs; CommandError if an existing znode is too open
  */

@@ -47,10 +47,6 @@ const nameOf = ({ kind, path }: Advance): string => `the ${kind} of ${safeLine(p
  *
  * A queue needs no counter. Other versions, zxids and times are new after an import.
  *
- * A number is too far ahead if it exceeds the destination's by more than 100,000. `--restart-numbers` accepts that, and
- * an export without the version of Kafka's `brokers/seqid`. New znodes can then sort before imported ones, versions
- * repeat, and Kafka can reuse a broker's id.
- *
  * @throws UsageError if one is too far ahead
  */
 export function planNumbers(client: Client, steps: readonly ImportStep[], options: NumberOptions): Advance[] {

@@ -14,8 +14,7 @@ export interface Unread {
  * overrides a negative one, because the unread part may hold what the caller is looking for.
  *
  * The unreadable znode of a lock's contender or a shard's owner does not make a result incomplete, because the command
- * can still count it. `check` and `doctor` report `"healthy": false` for an incomplete result, and a problem that they
- * find still has status 1.
+ * can still count it.
  */
 export function reportIncomplete(out: Output, { unreadable, truncated = false }: Unread): number | undefined {
   if (unreadable.length > 0) out.warn(noPermission(unreadable));

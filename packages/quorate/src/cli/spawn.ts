@@ -11,7 +11,7 @@ interface Resolver {
 /**
  * Like `spawn()`, but on Windows it also starts batch files, such as `npm`, and scripts with a `#!` line.
  *
- * A built-in command of cmd.exe, such as `echo`, needs `cmd /c`.
+ * It does not start a built-in command of cmd.exe, such as `echo`.
  *
  * @throws CommandError if the start fails immediately, or if an argument of a batch file contains a line break
  */
@@ -46,11 +46,7 @@ function spawnOnPlatform(program: string, args: readonly string[], options: Spaw
   return spawn([quoteForCmd(file), ...words].join(" "), { ...options, shell: true });
 }
 
-/**
- * Starts an editor on a file. As in Git, `editor` is a shell command, so it may include arguments.
- *
- * Without `$VISUAL` or `$EDITOR`, `config edit` passes vi, or notepad on Windows.
- */
+/** Starts an editor on a file. As in Git, `editor` is a shell command, so it may include arguments. */
 export function spawnEditor(editor: string, path: string): ChildProcess {
   if (process.platform !== "win32") return spawn("sh", ["-c", `${editor} "$@"`, editor, path], { stdio: "inherit" });
   // A path under "Program Files" is often set without quotes.

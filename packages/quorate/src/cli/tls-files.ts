@@ -15,8 +15,7 @@ export interface TlsFileOptions {
 /**
  * Returns the TLS options from the command line and the environment, or undefined if TLS is not enabled.
  *
- * Certificates may be PEM or DER, but not gzipped. With `--tls-insecure`, anyone on the network can impersonate a
- * server.
+ * Certificates may be PEM or DER.
  *
  * @throws UsageError if a file is unreadable or invalid
  */

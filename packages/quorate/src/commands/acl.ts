@@ -9,15 +9,6 @@ interface Options {
   readonly version?: number;
 }
 
-/**
- * A configuration's history has copies of its text, so `--set` first gives that history and its entries the same ACL.
- * It does not find a history at a custom path.
- *
- * - If the new ACL lets anyone read, a protected history entry keeps its old ACL, because an earlier text may have a
- *   secret. To publish an entry, run `acl --set` on it.
- * - An identity with the write or admin permission also gets the create and delete permissions on the history, because
- *   a write adds and removes entries.
- */
 export function acl(): Command {
   const command = serverCommand(
     {
@@ -25,7 +16,7 @@ export function acl(): Command {
       arguments: [["<path>", ""]],
       summary: "Show or replace a znode's access control list",
       details:
-        "Entries are scheme:id:perms, as in zkCli.sh; perms are c(reate) d(elete) r(ead) w(rite) a(dmin). --set also accepts open (full access for anyone), read (read access for anyone) and creator (full access for the identities in --auth-file). A configuration's history gets the same ACL.",
+        "Entries are scheme:id:perms, as in zkCli.sh; perms are c(reate) d(elete) r(ead) w(rite) a(dmin). --set also accepts open (full access for anyone), read (read access for anyone) and creator (full access for the identities in --auth-file). A configuration's history gets the same ACL, unless it is at a custom path. A protected entry of the history becomes public only if you run --set on that entry.",
       examples: [
         ["acl /config", "print the ACL"],
         ["acl /config --set world:anyone:r,digest:ops:HASH=:cdrwa", "replace it"],

@@ -20,18 +20,13 @@ interface Options {
 
 const host = "127.0.0.1";
 
-/**
- * Without a child, `dev` uses the statuses 1 to 9. With a child, it still exits with 2 for invalid input.
- *
- * `--import` works like `import --overwrite --default-acl open --restart-numbers`.
- */
 export function dev(): Command {
   const command = plainCommand({
     name: "dev",
     arguments: [["[command...]", "a command to run, after --; if omitted, the server runs until Ctrl-C"]],
     summary: "Run an in-memory development server; needs only Node.js",
     details:
-      "Runs one embedded server for clients on this machine. Nothing is persisted: all znodes are lost when it stops. A command runs with QUORATE_CONNECT set; the server stops when the command exits, and its exit status is returned.",
+      "Runs one embedded server for clients on this machine. Nothing is persisted: all znodes are lost when it stops. A command runs with QUORATE_CONNECT set; the server stops when the command exits, and its exit status is returned. --import works like 'quorate import --overwrite --default-acl open --restart-numbers'. Invalid input exits with status 2, also with a command.",
     examples: [
       ["dev", "until Ctrl-C"],
       ["dev --port 0 -- npm test", "use a free port while the tests run"],

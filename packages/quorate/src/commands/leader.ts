@@ -22,7 +22,7 @@ export function leader(): Command {
       arguments: [["<path>", "an election, or an ancestor of elections"]],
       summary: "Show the leader and the other candidates of an election",
       details:
-        "For an ancestor of elections, shows one row for each. Exits with status 1 if there is no leader, or with 5 if a znode is unreadable. Also works with Apache Curator's LeaderLatch.",
+        "For an ancestor of elections, shows one row for each. Exits with status 1 if there is no leader, or with 5 if a znode is unreadable. For a missing path, --json prints exists: false. Also works with Apache Curator's LeaderLatch.",
       examples: [
         ["leader /leaders/scheduler", "list the leader and its successors"],
         ["leader /leaders", "one row per election"],

@@ -13,7 +13,6 @@ import { scheduleControls } from "./schedule-controls.ts";
 
 interface Options extends LeaseOptions, MisfirePolicy, Pick<ScheduleSpec, "cron" | "every" | "timeZone"> {}
 
-/** Continues after a child fails, but exits with 125, 126 or 127 if the child cannot start. */
 export function schedule(): Command {
   const command = serverCommand(
     {
@@ -24,7 +23,7 @@ export function schedule(): Command {
       ],
       summary: "Run a scheduled command once across all machines, or show a schedule",
       details:
-        "Start the same command line on every machine; each scheduled run executes on one of them. Continues until Ctrl-C, which is forwarded to a running command. The command runs with QUORATE_PATH, QUORATE_FIRE (the scheduled time) and QUORATE_FENCING_TOKEN set. If the lease is lost, for example with the session, it receives SIGTERM, then SIGKILL after --kill-after. A non-zero exit status marks the run as failed, and the schedule continues.",
+        "Start the same command line on every machine; each scheduled run executes on one of them. Continues until Ctrl-C, which is forwarded to a running command. The command runs with QUORATE_PATH, QUORATE_FIRE (the scheduled time) and QUORATE_FENCING_TOKEN set. If the lease is lost, for example with the session, it receives SIGTERM, then SIGKILL after --kill-after. A non-zero exit status marks the run as failed, and the schedule continues. Exits with status 125, 126 or 127 if the command cannot be started.",
       examples: [
         ['schedule /schedules/backup --cron "0 3 * * *" --time-zone Europe/Berlin -- ./backup.sh', "every night"],
         ["schedule /schedules/clean-up --every 15m -- ./clean-up.sh", "every 15 minutes"],

@@ -22,7 +22,7 @@ export function shards(): Command {
       arguments: [["<path>", "a shard group, or an ancestor of groups"]],
       summary: "Show the owner of each shard",
       details:
-        "Ownership is read from the members' leases. For an ancestor of groups, shows one row for each. Exits with status 1 if no shard has an owner, or with 5 if a directory is unreadable.",
+        "Ownership is read from the members' leases. For an ancestor of groups, shows one row for each. Exits with status 1 if no shard has an owner, or with 5 if a directory is unreadable. For a missing path, --json prints exists: false.",
       examples: [
         ["shards /shards/orders", "list each member's shards, and unassigned shards"],
         ["shards /shards", "one row per group"],

@@ -1,11 +1,7 @@
 import { QuorateError } from "@quorate/core";
 import type { InvalidText } from "../../view.ts";
 
-/**
- * Changes are disabled, or the change does not apply to a znode. That znode was not written.
- *
- * For example, you can ask only a mutex's holder to release it, and a configuration must remain valid.
- */
+/** Changes are disabled, or the change does not apply to a znode. That znode was not written. */
 export class ChangeRefusedError extends QuorateError {
   static override readonly name: string = "ChangeRefusedError";
   readonly code = "CHANGE_REFUSED";

@@ -43,7 +43,7 @@ export function diffConfig(): Command {
       ],
       summary: "Compare two versions, or the current version with a file",
       details:
-        "Prints a unified diff of the documents, which need not parse. As diff does, exits with status 0 if they are equal and 1 if they differ. Exits with status 3 if a version is not in the history.",
+        "Prints a unified diff of the documents, which need not parse. As diff does, exits with status 0 if they are equal and 1 if they differ. Exits with status 3 if a version is not in the history. A version is a number, or an mzxid such as 0x1a4. --json prints path, from, to, equal and diff.",
       examples: [
         ["config diff /config/app", "the last change"],
         ["config diff /config/app 3", "from version 3 to the current version"],

@@ -76,33 +76,13 @@ export async function assertReadable(path: string, text: string, format: ConfigF
 }
 
 /**
- * Without `--format`, the first of these that applies gives the format:
- *
- * 1. The extension of `--file`: `.json`, `.yaml`, `.yml`, `.toml` or `.properties`, in any case, optionally followed by
- *    `.gz`.
- * 2. The same extensions in the znode's name.
- * 3. The shape of the stored text. Text that starts like JSON must be valid JSON. Lines such as `port = 80` are
- *    validated as TOML.
- * 4. `fallbackFormat()`.
- *
- * `pool = 99` counts as a change of format for `app.yaml`, although YAML would read it as one string. JSON may replace
- * YAML if it also parses as YAML.
- *
- * Unquoted YAML is ambiguous if it means one thing to Node.js and another to Java and Python, or loses its value:
- *
- * - the values `yes`, `no`, `on` and `off`
- * - numbers such as `10_000`, `0640`, `0o640`, `0b11` and `12:30`
- * - `1e6`, `1e-3`, `1.5e3` and `-.5`, unlike `1.0e+6`, `1.0e-3`, `1.5e+3` and `-0.5`
- * - a date such as `2027-01-31`, with or without a time
- * - `!word` or `&word` as a whole value, and `{{ name }}`
- * - both `404` and `"404"` as keys of one map
- *
- * A TOML date that does not exist, such as `2027-02-30`, is rejected too. An ambiguous value passes if the stored
- * document already has it at the same key. A rollback is never checked for ambiguous values.
+ * Validates a write, and warns if it turns YAML into JSON. An ambiguous value passes if the stored document already has
+ * it at the same key.
  *
  * @param what names the text in the message
  * @param isOffline whether the stored text is unknown
- * @throws UsageError if the text does not parse, adds an ambiguous value, or would change the configuration's format without `--format`
+ * @throws UsageError if the text does not parse, adds an ambiguous value, or would change the configuration's format
+ *   without `--format`
  */
 export async function assertWritable(
   out: Output,

@@ -3,11 +3,6 @@ import { addExamples } from "../../cli/command.ts";
 import { config } from "./config.ts";
 import { down, ensembleStatus, restart, start, stop, up } from "./local.ts";
 
-/**
- * Local servers listen only on loopback, on consecutive ports from `--port`. `up` fails if one of those ports is in
- * use, or if an option differs from the existing ensemble. If the home directory is not writable, the servers need
- * `--dir` or `XDG_STATE_HOME`.
- */
 export function ensemble(): Command {
   const command = new Command("ensemble")
     .summary("Run a local ensemble, or generate production configuration")

@@ -36,7 +36,7 @@ export function up(): Command {
       name: "up",
       summary: "Create and start an ensemble on this machine",
       details:
-        "Writes each member's zoo.cfg, myid and directories, starts the members, and waits until each has its configured role and has served a write. An existing ensemble is started again. The servers keep running after this command exits; see stop and down. For development only: all members share one machine.",
+        "Writes each member's zoo.cfg, myid and directories, starts the members, and waits until each has its configured role and has served a write. An existing ensemble is started again. The servers keep running after this command exits; see stop and down. For development only: all members share one machine, and listen only on loopback.",
       examples: [
         ["ensemble up", "three voters, in Docker if available, otherwise as Java processes"],
         ["ensemble up --nodes 5 --observers 2 --provider process", "seven processes"],

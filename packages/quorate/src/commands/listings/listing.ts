@@ -34,9 +34,6 @@ export interface Found<Kind extends Item["kind"]> {
 /**
  * Finds the recipes below a path. Returns undefined if the path is such a recipe itself, or may be an idle one: the
  * servers delete the znodes of an idle recipe from the bottom up.
- *
- * So a mistyped path looks like an idle recipe, for which `--json` has `"exists": false`. The search stops at 100,000
- * znodes, with status 8.
  */
 export async function findBelow<Kind extends Item["kind"]>(
   { client, out, signal }: Connected,
@@ -54,11 +51,7 @@ export async function findBelow<Kind extends Item["kind"]>(
   return { items, incomplete: reportIncomplete(out, scan) };
 }
 
-/**
- * Prints one row for each recipe, or that there are none.
- *
- * If there are none, `queue list` and `schedule` exit with status 3, and `leader` and `shards` with 1.
- */
+/** Prints one row for each recipe, or that there are none. */
 export async function printTable<Kind extends Item["kind"]>(
   { out }: Connected,
   path: string,

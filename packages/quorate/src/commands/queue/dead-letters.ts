@@ -37,7 +37,7 @@ export function retryFailed(): Command {
       ],
       summary: "Requeue dead-lettered items",
       details:
-        "Each item goes to the back of its priority level, with its attempt count reset. If any item is missing, exits with status 3 and requeues nothing. With --all, an item is skipped if the queue has another item with its key; the others are requeued, and the status is 4.",
+        "Each item goes to the back of its priority level, with its attempt count reset. If any item is missing, exits with status 3 and requeues nothing. With --all, an item is skipped if the queue has another item with its key; the others are requeued, and the status is 4. --json lists the ids in 'items' and 'skipped', and omits both if it cannot determine them after the retry.",
       examples: [
         ["queue retry /queues/mail --all", "retry everything after fixing the cause"],
         ['queue retry /queues/mail "$ITEM"', "retry one item"],

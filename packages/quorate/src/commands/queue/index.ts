@@ -5,14 +5,6 @@ import { discardFailed, retryFailed } from "./dead-letters.ts";
 import { listQueue } from "./list.ts";
 import { putItems } from "./put.ts";
 
-/**
- * A missing or empty znode counts as an empty queue. `work --until-idle` exits with 1 if an attempt has failed.
- * `work` exits with 125, 126 or 127 if its child cannot start.
- *
- * `retry` and `discard` accept job ids or item ids, and change nothing if an id is ambiguous. `retry --all --json`
- * lists the items whose key is taken in `skipped`. It omits `items` and `skipped` if it cannot determine them after the
- * retry.
- */
 export function queue(): Command {
   const command = new Command("queue")
     .summary("Add, process and inspect the items of a work queue")

@@ -21,7 +21,7 @@ export function listQueue(): Command {
       arguments: [["<path>", "a queue, or an ancestor of queues"]],
       summary: "List ready, claimed and dead-lettered items",
       details:
-        "Does not change the queue. Lists claimed items first, then the others in delivery order, then the dead-lettered items with their reasons. Long data is shortened; --json prints all of it. A missing path has no items and is not an error, because the servers delete idle queues. Exits with status 5 if a znode is unreadable.",
+        "Does not change the queue. Lists claimed items first, then the others in delivery order, then the dead-lettered items with their reasons. Long data is shortened; --json prints all of it. A missing path has no items and is not an error, because the servers delete idle queues. For a missing path, --json prints exists: false. Exits with status 5 if a znode is unreadable.",
       examples: [
         ["queue list /queues/mail", "counts, and the first items"],
         ["queue list /queues", "one row per queue"],

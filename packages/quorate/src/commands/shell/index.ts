@@ -8,25 +8,14 @@ interface Options extends ConnectionOptions {
   readonly history: boolean;
 }
 
-/**
- * Quoting and comments work as in a POSIX shell, but there are no variables or pipes. `cd` sets the base of relative
- * paths. A script must be uncompressed UTF-8.
- *
- * If the session is lost, the running command fails with status 6. At the prompt, the next command opens a new session,
- * without the identities that `addauth` added.
- *
- * The history is `~/.local/state/quorate/shell-history` (or under `XDG_STATE_HOME`), which only its owner can read. It
- * omits lines that may contain a secret, or that start with a space.
- *
- * @param groups the commands to offer in the shell
- */
+/** @param groups the commands to offer in the shell */
 export function shell(groups: readonly CommandGroup[]): Command {
   const command = serverCommand(
     {
       name: "shell",
       summary: "Run commands interactively in one session",
       details:
-        "Accepts the same commands as the command line, and their zkCli.sh names. Ephemeral znodes last until the shell exits. Ctrl-C stops a command, and Ctrl-D exits the shell. If stdin is not a terminal, runs its lines until one fails, and exits with that line's status. A signal such as SIGTERM also ends the script.",
+        "Accepts the same commands as the command line, and their zkCli.sh names. Quoting works as in a POSIX shell, but there are no variables or pipes. Ephemeral znodes last until the shell exits or its session is lost. At the prompt, the next command then opens a new session, without the identities of addauth. Ctrl-C stops a command, and Ctrl-D exits the shell. If stdin is not a terminal, runs its lines until one fails, and exits with that line's status. A signal such as SIGTERM also ends the script. The history is in quorate/shell-history below XDG_STATE_HOME or ~/.local/state, and omits lines that start with a space or look like a secret.",
       examples: [
         ["shell --connect zk1:2181", "Tab completes commands and paths"],
         ["shell < setup.txt", "one command per line; # starts a comment"],

@@ -6,12 +6,6 @@ import type { UnlockOptions } from "./unlock.ts";
 /** Long enough for a holder that releases the lock as soon as it is asked. */
 const defaultWaitMs = 2000;
 
-/**
- * The status is 3 if the servers have deleted the path of a free lock. After status 7, the request remains. After
- * status 9, `quorate locks` shows the outcome. Without `--holder`, `--force` deletes all holders.
- *
- * `delete --recursive` does not replace this command: it fails with status 4 when the waiters rejoin.
- */
 export function unlock(): Command {
   const command = serverCommand(
     {
@@ -19,7 +13,7 @@ export function unlock(): Command {
       arguments: [["<path>", "the lock"]],
       summary: "Ask a lock's holder to release it, or delete the holder's znode",
       details:
-        "Shows the holder and asks for confirmation. The holder of a mutex may ignore the request; read-write locks and semaphores need --force. Acts only on the holders that it has shown, never on a successor. Exits with status 1 if there is no holder or the answer is no, 4 if the holder has changed, 7 if it still holds the lock after --timeout, and 9 if that is unknown.",
+        "Shows the holder and asks for confirmation. The holder of a mutex may ignore the request; read-write locks and semaphores need --force. Acts only on the holders that it has shown, never on a successor. Exits with status 1 if there is no holder or the answer is no, 3 if the path does not exist, 4 if the holder has changed, 7 if it still holds the lock after --timeout, and 9 if that is unknown. After status 7, the request remains. Without --holder, --force deletes all holders.",
       examples: [
         ["unlock /locks/backup", "request a release, and wait 2 s for it; otherwise status 7"],
         ["unlock /locks/backup --yes --timeout 1m", "do not ask, and wait longer"],
