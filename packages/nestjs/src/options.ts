@@ -13,6 +13,12 @@ export interface QuorateModuleOptions extends ConnectOptions {
    * first half of this time, at most for 5 s. Default 28,000, as in `client.shutdown()`, or 10,000 for an
    * `app.close()` without a signal.
    *
+   * @example
+   * ```ts
+   * QuorateModule.forRoot({ servers: "zk1:2181", shutdownTimeoutMs: 10_000 });
+   * ```
+   *
+   * @remarks
    * Locks are awaited, and their holders are asked to stop, as in `client.shutdown()` with this timeout. But the
    * `onApplicationShutdown()` hooks wait for a locked method even if it has never read its signal, and a method that
    * starts during the wait for other locks can add this time again.

@@ -40,14 +40,6 @@ const targetOf = ({ provider }: SpanOptions): TracerProvider => provider.getDele
  * Starts recording spans: one per request, and one per wait for a lock, which is the parent of that wait's requests.
  * Of the recordings with one provider, only the oldest starts spans.
  *
- * An `acquire lock` span has the requests of that wait as its children, and a `quorate.client.transition` event if the
- * connection or the session is lost. It ends when the lock is acquired, so the callback's spans are children of the
- * caller's span. Spans never contain znode data.
- *
- * A request belongs to the trace of its caller, even in a batch. A request without a single caller starts a trace of
- * its own. That is either a shared request, such as one transaction for several `queue.put()` calls, whose span links
- * to up to 128 callers, or a background request, such as a cache's update or a gauge's read at a scrape.
- *
  * @returns a function that stops the recording
  */
 export function recordSpans(options: SpanOptions): () => void {

@@ -15,6 +15,22 @@ export type { ComposedDispatcher, DispatcherOptions, FetchDispatcher, ServiceDis
  * be valid for the URL's host name or for the instance's address. The first request to a service waits for discovery
  * for up to `timeoutMs` milliseconds, by default 10,000.
  *
+ * @example
+ * ```ts
+ * import { createDispatcher } from "@quorate/registry/undici";
+ * import { request } from "undici";
+ *
+ * await using dispatcher = createDispatcher(new ServiceRegistry(client));
+ * const signal = AbortSignal.timeout(10_000);
+ * const { statusCode, body } = await request("http://orders.service/orders/1", { dispatcher, signal });
+ * if (statusCode !== 200) throw new Error(`status ${statusCode}: ${await body.text()}`);
+ * console.log(await body.json());
+ * ```
+ * @throws InvalidArgumentError
+ * @throws UnsupportedError on Bun, and on Deno unless the global `fetch` is undici's, because their own `fetch` ignores
+ *   dispatchers
+ *
+ * @remarks
  * A redirect to an instance's own address changes the origin, so the request loses its `Authorization` header. The
  * dispatcher adds the base path of an instance's `uriSpec` to redirects too: with the base path `/api`, a redirect to
  * `/api/new` goes to `/api/api/new`.
@@ -28,12 +44,13 @@ export type { ComposedDispatcher, DispatcherOptions, FetchDispatcher, ServiceDis
  * instance whose `port` is its `sslPort`. Spring registers an `sslPort` only with
  * `spring.cloud.zookeeper.discovery.instance-ssl-port`; without that property, call its TLS port with `https://`.
  *
+ * A TLS handshake tries the URL's name first, also as the SNI. Later requests to the instance use the name that worked.
+ *
  * A TLS connection is opened for one server name (SNI). So if services share an address and a port, undici reconnects
  * whenever requests alternate between them. Give each such service its own dispatcher and `Agent`.
  *
- * @throws InvalidArgumentError
- * @throws UnsupportedError on Bun, and on Deno unless the global `fetch` is undici's, because their own `fetch` ignores
- *   dispatchers
+ * To limit memory, the dispatcher may close its view of an idle service. The next request then discovers the service
+ * again, without its earlier ejections.
  */
 export function createDispatcher(
   registry: ServiceSource,

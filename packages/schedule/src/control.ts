@@ -40,15 +40,7 @@ export const maxTriggers = 100;
 const maxPauses = 100;
 const maxIdLength = 36;
 
-/**
- * All processes watch `control`. The first pause or trigger creates it with its client's ACL, and the processes that
- * call `run()` need permission to read and write it. Deleting or editing `state` does not affect it.
- *
- * If `control` is deleted, the pause ends and the waiting triggers are lost. If it is restored or imported, the pause
- * and the triggers of the backup apply, but a process does not repeat a triggered run that it has seen start. If it
- * holds invalid data, `run()` logs a warning and ignores it, and the next `pause()`, `resume()` or `trigger()` replaces
- * it.
- */
+/** All processes watch `control`. It is a separate znode, so deleting or editing `state` does not affect it. */
 export function controlPath(path: string): string {
   return joinPath(path, "control");
 }

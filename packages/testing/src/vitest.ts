@@ -17,27 +17,30 @@ export interface ZooKeeperFixtures {
  * vitest's `test` with a ZooKeeper fixture per test file: a dedicated server or, with `shared`, a chroot on a shared
  * one.
  *
+ * A test that leaks a session, a watch or an ephemeral znode fails with LeakError. Those that existed before the test,
+ * such as a client opened in `beforeAll`, do not count. A test also fails if it arms a fault that never triggers, or if
+ * an assertion fails in a callback on a client of `zookeeper.connect()`. Does not work with `test.concurrent`.
+ *
+ * @example
  * ```ts
+ * import { zookeeperTest } from "@quorate/testing/vitest";
+ *
  * const test = zookeeperTest();
  * test("creates", async ({ zookeeper }) => {
  *   await using client = await zookeeper.connect();
  *   await client.create("/a");
  * });
  * ```
+ * @param options the options, or a function that is called once per file, for example to use vitest's `inject`
+ * @throws EmbeddedServerError if vitest is older than 3.2
  *
- * A test that leaks a session, a watch or an ephemeral znode fails with LeakError. Those that existed before the test,
- * such as a client opened in `beforeAll`, do not count. A test also fails if it arms a fault that never triggers, or if
- * an assertion fails in a callback on a client of `zookeeper.connect()`. Does not work with `test.concurrent`.
- *
+ * @remarks
  * If a recipe that `beforeAll` started sets a watch only after a test has begun, the check reports that watch. Wait at
  * the end of `beforeAll` until the watch is set.
  *
  * In vitest, the check runs after the test's `afterEach()`, `aroundEach()` and `onTestFinished()` hooks, so those
  * hooks can close clients. If you replace the fixture `zookeeper` with one that closes after each test, the built-in
  * check finds nothing. In that case, use your own check.
- *
- * @param options the options, or a function that is called once per file, for example to use vitest's `inject`
- * @throws EmbeddedServerError if vitest is older than 3.2
  */
 export function zookeeperTest(
   options: TestZooKeeperOptions | (() => TestZooKeeperOptions) = {},

@@ -15,12 +15,11 @@ const descriptor: PropertyDescriptor = {
 
 /**
  * Makes `JSON.stringify()` write the bigints in a recipe's result as decimal strings, and its bytes as the command's
- * `--json` does. The method is an own property that is not enumerable, so spreads and deep equality do not see it. A copy
- * of the result needs another call.
+ * `--json` does. The method is an own property that is not enumerable, so spreads and deep equality do not see it. A
+ * copy of the result needs another call.
  *
  * Bytes are a string if they are valid UTF-8, and otherwise base64 with a field `encoding`. A `data` field has
- * `encoding` next to it, and any other bytes become `{ data, encoding }`. `Buffer.from(data, encoding)` restores them.
- * The codecs see the raw bytes and bigints, so storing a result needs a schema with `z.coerce.bigint()`.
+ * `encoding` next to it, and any other bytes become `{ data, encoding }`. The codecs see the raw bytes and bigints.
  */
 export function withJson<Result extends object>(result: Result): Result {
   return Object.defineProperty(result, "toJSON", descriptor);

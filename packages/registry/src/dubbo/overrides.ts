@@ -45,24 +45,7 @@ function isOwnAddress(host: string): boolean {
 }
 
 /**
- * The parameters that the rules set for one provider.
- *
- * Each part of a rule selects providers:
- *
- * - a host and a port: the provider at that address. The host `0.0.0.0` matches every host.
- * - `0.0.0.0`, or this machine's IP, without a port: all providers, as in Java.
- * - another host without a port: the providers on that host, unless `side=consumer`.
- * - `group`, `version`: providers with exactly these values. A missing value matches only a missing value.
- * - `application`: that application's providers, unless `side=consumer`. All providers if it names your registry's
- *   `application`, unless `side=provider`.
- * - `providerAddresses`, `~<parameter>`: providers with one of these addresses, or with that value of the parameter.
- *
- * If rules conflict, a rule for a particular host wins over one for `0.0.0.0`. Ties go to the higher `priority`, then
- * to a particular port, and then to the newer rule.
- *
- * In a rule, `enabled=false` turns off the rule, not the provider. No rule can enable a provider that has registered
- * with `enabled=false`. Java consumers of Dubbo 3.2 ignore a rule for a Node.js provider if the rule has a `group` or
- * `version`.
+ * The parameters that the rules set for one provider. The comment of `DubboRegistry.discover()` states how rules match.
  *
  * @param application the consumer's application
  */

@@ -5,14 +5,7 @@ import type { CallOutcome } from "../balancing/ejection.ts";
 import type { RequestEnd } from "./observed-handler.ts";
 import { isAbortOf, signalOf, uploadOf } from "./waiting-requests.ts";
 
-/**
- * What the end of a request says about its instance.
- *
- * If the caller aborts or discards a response's body, the status decides, but a timeout is still a failure. The
- * instance is not blamed for a timeout that passes during discovery, or while the caller has stopped reading the
- * response. If an instance never accepts the connection, the failure may count only at undici's connect timeout, even
- * if the caller's timeout was shorter.
- */
+/** What the end of a request says about its instance. */
 export function outcomeOf(request: Dispatcher.DispatchOptions, end: RequestEnd, hasBadStatus: boolean): CallOutcome {
   const { status, error, isCancelled, wasWaiting } = end;
   // The status counts even if the caller then discards the body, as the retry interceptor of undici 6 does.

@@ -33,9 +33,9 @@ interface Probe {
 
 /**
  * Accepts a certificate for the URL's name or for the instance's address. A request can choose only one name to verify,
- * and the TLS options belong to the dispatcher that sends it. So a failed handshake is retried once with the other name.
- * After a name has worked, that takes a certificate error, which includes an `unrecognized_name` alert and the caller's
- * own errors from `checkServerIdentity`, a connector or an interceptor. A reset is then a failure to connect.
+ * and the TLS options belong to the dispatcher that sends it. So a failed handshake is retried once with the other
+ * name. After a name has worked, that takes a certificate error, which includes an `unrecognized_name` alert and the
+ * caller's own errors from `checkServerIdentity`, a connector or an interceptor. A reset is then a failure to connect.
  * So if a server starts to reject the URL's name with a reset or a generic alert, the address is not tried, and the
  * dispatcher cannot connect to that instance until the instance registers again.
  *
@@ -43,8 +43,6 @@ interface Probe {
  * is known, only one request at a time is passed to its origin. The waiting requests move to another instance if that
  * request finds a certificate for neither name or reaches undici's connect timeout, or if two requests get the same
  * error. Without another instance, they fail.
- *
- * The URL's name is tried first, also as the SNI. Later requests to the instance use the name that worked.
  */
 export class ServerNames {
   /** Whether an instance's last request verified the URL's name, and not the address. */

@@ -47,7 +47,7 @@ export class ViewHold {
 
 /**
  * The services that requests go to. Each is discovered at its first request, and may be closed while it is idle, to
- * limit memory. The next request then discovers the service again, without its earlier ejections.
+ * limit memory.
  */
 export class ServiceViews {
   readonly #options: ServiceViewsOptions;

@@ -14,11 +14,10 @@ import { hasTemporaryData, isQueuePath, mayBeTemporary } from "./temporary-znode
 const batchSize = 100;
 
 /**
- * Rejects a value that would replace a leader's proclamation, which shows that the znode is an election's container.
+ * Rejects a value that would replace a leader's proclamation, which shows that the znode is an election's container. If
+ * the value is written first, `proclaim()` rejects instead.
  *
  * @throws InvalidArgumentError
- *
- * If the value is written first, `proclaim()` rejects instead.
  */
 export function assertNotElection(path: string, node: Znode | undefined): void {
   if (node?.data == null || !mayHoldProclamation(node.stat)) return;

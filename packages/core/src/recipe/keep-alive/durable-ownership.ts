@@ -23,8 +23,7 @@ const markOf = (session: Session, path: string): string => joinPath(path, `takeo
 /**
  * Persistent, container and TTL znodes record no owner, and their data belongs to the application. A process that takes
  * one over therefore creates and deletes a child along with its first write. That mark advances `pzxid`, which
- * distinguishes a takeover from an operator's edit. Without create and delete permissions, the new process logs a
- * warning, and the older process does not detect the takeover.
+ * distinguishes a takeover from an operator's edit.
  */
 export class DurableOwnership extends Ownership {
   readonly isEphemeral = false;
