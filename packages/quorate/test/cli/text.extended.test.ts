@@ -1,10 +1,10 @@
 import { execFileSync } from "node:child_process";
 import { digestAcl } from "@quorate/core";
-import { jsonData } from "@quorate/core/internal";
+import { hexDump, jsonData } from "@quorate/core/internal";
 import { expect, test } from "vitest";
 import { aclText, parseAcl } from "../../src/cli/acl-text.ts";
 import { parseIdentities } from "../../src/cli/connection.ts";
-import { formatData, hexDump, previewData } from "../../src/cli/data-text.ts";
+import { formatData, previewData } from "../../src/cli/data-text.ts";
 import { dataOf, parseExportedTree } from "../../src/cli/export-format.ts";
 import { parseDuration } from "../../src/cli/option-values.ts";
 import { toJson } from "../../src/cli/output.ts";

@@ -1,5 +1,5 @@
 import { constants, createGunzip } from "node:zlib";
-import { utf8 } from "@quorate/core/internal";
+import { hexDump, utf8 } from "@quorate/core/internal";
 import type { ZnodeView } from "../../view.ts";
 
 export type FormattedData = Pick<ZnodeView, "type" | "gzip" | "text" | "truncated">;
@@ -61,18 +61,6 @@ function numberIn({ buffer, byteOffset, length }: Uint8Array): number | bigint |
   const view = new DataView(buffer, byteOffset, length);
   if (length === 4) return view.getInt32(0);
   return length === 8 ? view.getBigInt64(0) : undefined;
-}
-
-/** Sixteen bytes per line: offset, hex, characters. */
-function hexDump(data: Uint8Array): string {
-  const lines: string[] = [];
-  for (let start = 0; start < data.length; start += 16) {
-    const bytes = [...data.subarray(start, start + 16)];
-    const hex = bytes.map((byte) => byte.toString(16).padStart(2, "0")).join(" ");
-    const characters = bytes.map((byte) => (byte >= 0x20 && byte < 0x7f ? String.fromCharCode(byte) : ".")).join("");
-    lines.push(`${start.toString(16).padStart(8, "0")}  ${hex.padEnd(47)}  ${characters}`);
-  }
-  return lines.join("\n");
 }
 
 /**
