@@ -15,7 +15,7 @@ export interface QuorateModuleOptions extends ConnectOptions {
    *
    * @example
    * ```ts
-   * QuorateModule.forRoot({ servers: "zk1:2181", shutdownTimeoutMs: 10_000 });
+   * const imports = [QuorateModule.forRoot({ servers: "zk1:2181", shutdownTimeoutMs: 10_000 })];
    * ```
    *
    * @remarks

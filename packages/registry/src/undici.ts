@@ -44,7 +44,7 @@ export type { ComposedDispatcher, DispatcherOptions, FetchDispatcher, ServiceDis
  * instance whose `port` is its `sslPort`. Spring registers an `sslPort` only with
  * `spring.cloud.zookeeper.discovery.instance-ssl-port`; without that property, call its TLS port with `https://`.
  *
- * A TLS handshake tries the URL's name first, also as the SNI. Later requests to the instance use the name that worked.
+ * The first TLS handshake with an instance uses the URL's name, also as the SNI. Later ones use the name that worked.
  *
  * A TLS connection is opened for one server name (SNI). So if services share an address and a port, undici reconnects
  * whenever requests alternate between them. Give each such service its own dispatcher and `Agent`.

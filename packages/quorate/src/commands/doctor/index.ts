@@ -30,7 +30,7 @@ export function doctor(): Command {
       name: "doctor",
       summary: "Diagnose connection, ensemble and data problems",
       details:
-        "Checks each server's DNS name, port, TLS and minSessionTimeout, the quorum, credentials, the session timeout, read and write latency, clock skew, orphaned contenders and oversized znodes. Creates and deletes one ephemeral znode. Exits with status 1 if it finds a problem, such as an unreachable server, rejected credentials or a missing --path. If it finds none but could not read the whole tree, it exits with 5 for missing permissions, or 8 at --max-nodes. Other warnings do not affect the status.",
+        "Checks each server's DNS name, port, TLS and minSessionTimeout, the quorum, credentials, the session timeout, read and write latency, clock skew, orphaned contenders and oversized znodes. Creates and deletes one ephemeral znode. Exits with status 1 if it finds a problem, such as an unreachable server, rejected credentials or a missing or unreadable --path. If it finds none but could not read the whole tree, it exits with 5 for missing permissions, or 8 at --max-nodes. Other warnings do not affect the status.",
       examples: [
         ["doctor --connect zk1:2181,zk2:2181,zk3:2181", "run all checks"],
         ["doctor --path /locks", "check one subtree of a large tree"],
