@@ -47,6 +47,10 @@ export interface InspectorOptions extends InspectionOptions {
  * const inspector = await createInspector(client);
  * createServer(inspector.handle).listen(8080, "127.0.0.1");
  * ```
+ *
+ * @remarks
+ * An empty election or service is recognized only if the inspector has seen it in use, if it has data from
+ * `proclaim()`, or by a name such as `leader` or `services/<name>`.
  */
 export function createInspector(client: Client, options: InspectorOptions = {}): Promise<Inspector> {
   return openInspector(client, options, []);
