@@ -6,10 +6,13 @@ import { afterAll, beforeAll, inject } from "vitest";
 import { ownPath } from "../../support/servers/own-path.ts";
 import { QuorateProcess } from "./quorate.ts";
 
+/** In order of preference. The headless shell needs a third of the CPU time, because it builds no window for a page. */
+const browsers = ["chromium-headless-shell", "chromium", "google-chrome"];
+const directories = (process.env["PATH"] ?? "").split(":");
+
 /** Installed by scripts/test-environment.mjs, where possible. */
-const executablePath = (process.env["PATH"] ?? "")
-  .split(":")
-  .flatMap((directory) => ["chromium", "google-chrome"].map((name) => join(directory, name)))
+const executablePath = browsers
+  .flatMap((name) => directories.map((directory) => join(directory, name)))
   .find((path) => existsSync(path));
 
 export const hasChromium: boolean = executablePath !== undefined;
