@@ -1,8 +1,8 @@
-import { cp, mkdtemp, readFile, rm } from "node:fs/promises";
+import { appendFile, cp, mkdtemp, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { EmbeddedServer } from "@quorate/testing";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 
 import { Consumer, runIn } from "./consumer.ts";
 import { commandsOf, paste } from "./paste.ts";
@@ -10,14 +10,15 @@ import { commandsOf, paste } from "./paste.ts";
 /** A fresh clone of the working tree. */
 let clone: string;
 
+const author = ["-c", "user.name=tests", "-c", "user.email=tests@localhost"];
+
 beforeAll(async () => {
   clone = await mkdtemp(join(tmpdir(), "quorate-clone-"));
   const isMade = (name: string): boolean => /^(\.git|node_modules|dist|packed|test-results.*)$/.test(name);
   await cp(".", clone, { recursive: true, filter: (path) => !isMade(basename(path)) });
-  const git = ["-c", "user.name=tests", "-c", "user.email=tests@localhost"];
   await runIn(clone, {}, "git", "init", "--quiet");
   await runIn(clone, {}, "git", "add", "--all");
-  await runIn(clone, {}, "git", ...git, "commit", "--quiet", "--message", "clone");
+  await runIn(clone, {}, "git", ...author, "commit", "--quiet", "--message", "clone");
 });
 
 afterAll(() => rm(clone, { recursive: true, force: true }));
@@ -31,21 +32,23 @@ test("the README's demo command works as pasted in a fresh clone, with only the 
 });
 
 /**
- * Without a compiler, npm skips the native driver's optional binding, which takes longer to compile than everything
- * else takes to install.
+ * To build a git dependency, npm installs all of its workspaces, which takes minutes. `npm run test:all` has just
+ * installed those, so this repository is limited to the minimal install of scripts/set-up.mjs.
  */
-const withoutCompiler = { CC: "false", CXX: "false" };
+async function createMinimalRepository(): Promise<string> {
+  const repository = await mkdtemp(join(tmpdir(), "quorate-repository-"));
+  onTestFinished(() => rm(repository, { recursive: true, force: true }));
+  await runIn(repository, {}, "git", "clone", "--quiet", clone, ".");
+  await runIn(repository, {}, "npm", "pkg", "set", "--json", 'workspaces=["packages/*"]');
+  await appendFile(join(repository, ".npmrc"), "legacy-peer-deps=true\n");
+  await runIn(repository, {}, "git", ...author, "commit", "--quiet", "--all", "--message", "minimal");
+  return repository;
+}
 
 test("npm installs the packages and the command from a git URL", async () => {
+  const repository = await createMinimalRepository();
   await using consumer = await Consumer.install({});
-  await consumer.runWith(
-    withoutCompiler,
-    "npm",
-    "install",
-    "--engine-strict",
-    "--allow-git=root",
-    `git+file://${clone}`,
-  );
+  await consumer.run("npm", "install", "--engine-strict", "--allow-git=root", `git+file://${repository}`);
   await consumer.write("example.ts", await readFile("examples/exclusive-job/src/main.ts", "utf8"));
   await using server = await EmbeddedServer.start();
   const environment = { QUORATE_CONNECT: server.connectString };

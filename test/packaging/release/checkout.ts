@@ -11,9 +11,24 @@ export interface Manifest {
   readonly peerDependencies?: Readonly<Record<string, string>>;
 }
 
+/** The files that a release needs, as git pathspecs. Sources would only slow down copying, packing and installing. */
+const paths = [
+  "*package.json",
+  "package-lock.json",
+  ".npmrc",
+  ".changeset/config.json",
+  ".github/workflows",
+  "CHANGELOG.md",
+  "LICENSE",
+  "scripts",
+  ":(glob)packages/*/*",
+  ":(glob)packages/*/bin/*",
+  "packages/otel/src/version.ts",
+];
+
 /**
  * An unbuilt copy of this repository that the release scripts may change. It uses the repository's installed packages,
- * and its `npm run build` copies the build of the global setup.
+ * and its `npm run build` copies the bundles that the global setup has built.
  */
 export class Checkout implements AsyncDisposable {
   readonly directory: string;
@@ -24,13 +39,11 @@ export class Checkout implements AsyncDisposable {
     this.#environment = environment;
   }
 
-  /** The copy has no tests and no pending changesets, and is not in prerelease mode. */
+  /** The copy has no pending changesets, and is not in prerelease mode. */
   static async create(environment: NodeJS.ProcessEnv): Promise<Checkout> {
     const directory = await mkdtemp(join(tmpdir(), "quorate-checkout-"));
-    const paths = [".", ":!.changeset/*.md", ":!.changeset/pre.json", ":!*.test.ts"];
     const listing = await runIn(".", {}, "git", "ls-files", "-z", "-co", "--exclude-standard", "--", ...paths);
     for (const file of listing.split("\0").filter((name) => existsSync(name))) {
-      // For thousands of small files, the synchronous calls need a fraction of the CPU time of cp().
       mkdirSync(join(directory, dirname(file)), { recursive: true });
       copyFileSync(file, join(directory, file));
       const modules = join(dirname(file), "node_modules");
@@ -39,7 +52,7 @@ export class Checkout implements AsyncDisposable {
       }
     }
     await runIn(directory, {}, "git", "init", "--quiet");
-    const build = `(cd '${process.cwd()}' && tar -cf - packages/*/dist) | tar -xf -`;
+    const build = `(cd '${process.cwd()}' && tar --exclude=dist/types -cf - packages/*/dist) | tar -xf -`;
     const checkout = new Checkout(directory, environment);
     await checkout.edit("package.json", (text) => text.replace(/(?<="build": )".*"/, () => JSON.stringify(build)));
     return checkout;
