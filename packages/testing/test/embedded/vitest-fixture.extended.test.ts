@@ -2,8 +2,8 @@ import { execFile } from "node:child_process";
 import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { connect } from "@quorate/core";
-import { expect, it } from "vitest";
+import { type Client, connect } from "@quorate/core";
+import { afterAll, beforeAll, expect, it } from "vitest";
 import { EmbeddedServer } from "../../src/index.ts";
 
 interface Assertion {
@@ -15,18 +15,36 @@ interface Assertion {
 const here = dirname(fileURLToPath(import.meta.url));
 const vitest = join(dirname(createRequire(import.meta.url).resolve("vitest/package.json")), "vitest.mjs");
 
-/** Runs the fixture file in a separate vitest process. */
-async function run(shared: object): Promise<readonly Assertion[]> {
+interface FileResult {
+  readonly name: string;
+  readonly assertionResults: readonly Assertion[];
+}
+
+let server: EmbeddedServer;
+let other: Client;
+let files: readonly FileResult[];
+
+// One vitest process runs both fixture files, so that it compiles the sources only once.
+beforeAll(async () => {
+  server = await EmbeddedServer.start();
+  other = await connect(server.connectString, { sessionTimeoutMs: 40_000 });
+  await other.create("/elsewhere", "", { mode: "ephemeral" });
   const root = join(here, "fixtures");
-  const env = { ...process.env, SHARED: JSON.stringify(shared), VITEST: undefined, VITEST_WORKER_ID: undefined };
+  const env = { ...process.env, SHARED: server.connectString, VITEST: undefined, VITEST_WORKER_ID: undefined };
   const output = await new Promise<string>((resolve) => {
     const args = [vitest, "run", "--root", root, "--reporter", "json"];
     execFile(process.execPath, args, { env, cwd: root }, (_error, stdout) => resolve(stdout));
   });
-  const { testResults } = JSON.parse(output.slice(output.indexOf("{"))) as {
-    testResults: { assertionResults: Assertion[] }[];
-  };
-  return testResults.flatMap(({ assertionResults }) => assertionResults);
+  files = (JSON.parse(output.slice(output.indexOf("{"))) as { testResults: FileResult[] }).testResults;
+}, 300_000);
+
+afterAll(async () => {
+  await other.close();
+  await server.close();
+});
+
+function resultsOf(file: string): readonly Assertion[] {
+  return files.find(({ name }) => name.endsWith(file))?.assertionResults ?? [];
 }
 
 function check(results: readonly Assertion[], hasServer: boolean): void {
@@ -59,15 +77,11 @@ function check(results: readonly Assertion[], hasServer: boolean): void {
   expect(custom).toContain("17 is odd");
 }
 
-it("zookeeperTest() gives each file a server, and fails the tests that leak", async () => {
-  check(await run({}), true);
+it("zookeeperTest() gives each file a server, and fails the tests that leak", () => {
+  check(resultsOf("own-server.spec.ts"), true);
 });
 
 it("zookeeperTest({ shared }) gives each file a chroot on a server in another process", async () => {
-  await using server = await EmbeddedServer.start();
-  const other = await connect(server.connectString);
-  await other.create("/elsewhere", "", { mode: "ephemeral" });
-  check(await run({ shared: server.connectString }), false);
+  check(resultsOf("shared-server.spec.ts"), false);
   expect([...(await other.children("/"))].sort()).toEqual(["elsewhere", "zookeeper"]);
-  await other.close();
 });
