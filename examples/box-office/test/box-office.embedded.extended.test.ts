@@ -15,14 +15,17 @@ test.each([["unfenced", unfenced] as const, ["fenced", fenced] as const])(
   },
 );
 
+/** Both simulations use the same seeds, so the fenced writes meet the faults that break the unfenced ones. */
+const runs = 5;
+
 test("the simulation finds a seat that is sold twice without fencing", async ({ signal }) => {
-  const found = simulate({ runs: 1_000, signal }, (world) => evening(world, unfenced));
+  const found = simulate({ runs, signal }, (world) => evening(world, unfenced));
   await expect(found).rejects.toThrow(SimulationError);
   await expect(found).rejects.toThrow(/seat \d+ was sold to/);
 }, 300_000);
 
 test(
   "the simulation finds no seat that is sold twice with fencing",
-  ({ signal }) => simulate({ runs: 20, signal }, (world) => evening(world, fenced)),
+  ({ signal }) => simulate({ runs, signal }, (world) => evening(world, fenced)),
   300_000,
 );

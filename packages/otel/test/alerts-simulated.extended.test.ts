@@ -163,7 +163,7 @@ const rotatedPassword: Scenario = (fleet, repair) => {
   });
   fleet.at(onset, () => {
     fleet.users.app = "second";
-    for (const id of [1, 2, 3]) fleet.ensembles.production.restart(id);
+    fleet.ensembles.production.restart(1);
   });
 };
 
@@ -242,8 +242,8 @@ const incidents: [string, Alert, number, Scenario][] = [
   ],
 ];
 
-/** The second column is the duration in minutes. */
-const routineEvents: [string, number, (fleet: Fleet) => unknown][] = [
+/** The second column is the duration in minutes, and the fourth is the number of servers. */
+const routineEvents: [string, number, (fleet: Fleet) => unknown, number?][] = [
   ["a queue that stays at maxItems while jobs end", 15, (fleet) => boundedQueue(fleet, 3, 0)],
   [
     "a slow deploy that stops each leader in turn",
@@ -273,6 +273,7 @@ const routineEvents: [string, number, (fleet: Fleet) => unknown][] = [
         fleet.at(2 * id + 1, () => fleet.ensembles.production.start(id));
       }
     },
+    3,
   ],
   [
     "a lock for each user, with one always held",
@@ -370,8 +371,8 @@ describe.skipIf(promtool === undefined)("with promtool", () => {
     expect(await evaluateIncident([noLeader, restarting], 16, failingLeaders(20))).toBeUndefined();
   });
 
-  test.for(routineEvents)("no alert fires for %s", async ([, minutes, scenario]) => {
-    const scrapes = await Fleet.record(minutes, scenario);
+  test.for(routineEvents)("no alert fires for %s", async ([, minutes, scenario, members]) => {
+    const scrapes = await Fleet.record(minutes, scenario, members);
     expect(await testRules({ ...scrapes, promql_expr_test: [firedUntil(minutes, [])] }, "30s")).toBeUndefined();
   });
 });

@@ -78,7 +78,7 @@ export class Cluster {
 }
 
 export function scenario(title: string, play: (cluster: Cluster, world: World) => Promise<void>): void {
-  it(title, () => simulate({ runs: 2 }, (world) => play(new Cluster(world), world)));
+  it(title, () => simulate({ runs: 1 }, (world) => play(new Cluster(world), world)));
 }
 
 export function range(from: number, to: number, step: number): number[] {

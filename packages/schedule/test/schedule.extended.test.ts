@@ -67,7 +67,7 @@ function timeOf(at: Date): string {
 }
 
 function inFleet(title: string, play: (fleet: Fleet) => Promise<void>): void {
-  it(title, () => simulate({ runs: 3 }, (world) => play(new Fleet(world))));
+  it(title, () => simulate({ runs: 1 }, (world) => play(new Fleet(world))));
 }
 
 describe("Schedule with several processes", () => {

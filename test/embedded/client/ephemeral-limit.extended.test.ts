@@ -113,7 +113,8 @@ const exclusiveLocks: Record<string, (client: Client) => Runner> = {
   latch: (client) => new LeaderLatch(client, "/l"),
 };
 
-const indexes = Array.from({ length: 300 }, (_, index) => index);
+/** The znodes of about 100 waiters would reach the limit. */
+const indexes = Array.from({ length: 150 }, (_, index) => index);
 
 describe.each(Object.entries(exclusiveLocks))("waiters for a %s beyond the limit", (_, lockOf) => {
   test("are served in order, and each holder can take a nested lock and create a znode", async () => {

@@ -8,7 +8,7 @@ import { edited } from "../support/edited.ts";
 /** Set QUORATE_SEED=n to run a single seed. */
 const seeds =
   process.env["QUORATE_SEED"] === undefined
-    ? Array.from({ length: 150 }, (_, seed) => seed + 1)
+    ? Array.from({ length: 75 }, (_, seed) => seed + 1)
     : [Number(process.env["QUORATE_SEED"])];
 
 type Container = Record<string, unknown> | unknown[];

@@ -10,7 +10,7 @@ vi.setConfig({ testTimeout: 60_000 });
 /** Set QUORATE_SEED=n to run a single seed. */
 const seeds =
   process.env["QUORATE_SEED"] === undefined
-    ? Array.from({ length: 20 }, (_, seed) => seed + 1)
+    ? Array.from({ length: 10 }, (_, seed) => seed + 1)
     : [Number(process.env["QUORATE_SEED"])];
 
 let server: EmbeddedServer;

@@ -33,20 +33,27 @@ export class Fleet {
   readonly #series = new Map<string, (string | undefined)[]>();
   readonly #instrumentations: QuorateInstrumentation[] = [];
 
-  private constructor(world: World) {
+  private constructor(world: World, members: number) {
     this.#world = world;
     const settings = { saslUsers: this.users, tickTimeMs: 2_000 };
-    this.ensembles = { production: world.ensemble(settings), staging: world.ensemble({ ...settings, members: 1 }) };
+    this.ensembles = {
+      production: world.ensemble({ ...settings, members }),
+      staging: world.ensemble({ ...settings, members: 1 }),
+    };
   }
 
-  /** Runs a scenario in virtual time, and resolves with all scrapes as the input of a promtool test group. */
-  static async record(minutes: number, scenario: (fleet: Fleet) => unknown): Promise<object> {
+  /**
+   * Runs a scenario in virtual time, and resolves with all scrapes as the input of a promtool test group.
+   *
+   * @param members the number of servers in production
+   */
+  static async record(minutes: number, scenario: (fleet: Fleet) => unknown, members = 1): Promise<object> {
     let fleet: Fleet | undefined;
     let restoreChannels: (() => void) | undefined;
     try {
       await simulate({ seed: 1 }, async (world) => {
         restoreChannels ??= isolateChannels(world);
-        fleet = new Fleet(world);
+        fleet = new Fleet(world, members);
         await Promise.all([scenario(fleet), world.run(minutes * minuteMs + 5_000)]);
       });
     } finally {

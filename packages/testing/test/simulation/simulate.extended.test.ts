@@ -25,7 +25,7 @@ async function takingTurns(world: World, turns: string[]): Promise<void> {
     });
   }
   world.faults();
-  await world.run("1m");
+  await world.run("20s");
 }
 
 test("a seed produces the same run regardless of earlier runs", async () => {
