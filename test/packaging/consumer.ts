@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { toolOptions } from "../support/process/tool-options.ts";
+import type { Tarball } from "./tarballs.ts";
 
 const run = promisify(execFile);
 
@@ -39,12 +40,30 @@ export class Consumer implements AsyncDisposable {
   }
 
   /** @param dependencies by name, as in package.json */
-  static async install(
-    dependencies: Readonly<Record<string, string>>,
+  static install(dependencies: Readonly<Record<string, string>>, environment?: NodeJS.ProcessEnv): Promise<Consumer> {
+    return Consumer.unpack([], dependencies, environment);
+  }
+
+  /**
+   * As `install`, for a test whose subject is not the installation. `tar` unpacks the tarballs, for which npm needs
+   * seconds. npm then installs their dependencies, and checks their peers and engines.
+   *
+   * @param tarballs only libraries: npm would fetch the command from the registry, because its link is missing
+   */
+  static async unpack(
+    tarballs: readonly Tarball[],
+    others: Readonly<Record<string, string>>,
     environment: NodeJS.ProcessEnv = {},
     type: "module" | "commonjs" = "module",
   ): Promise<Consumer> {
     const consumer = new Consumer(await mkdtemp(join(tmpdir(), "quorate-consumer-")));
+    const dependencies = { ...others };
+    for (const { name, file } of tarballs) {
+      const folder = join(consumer.directory, "node_modules", name);
+      await mkdir(folder, { recursive: true });
+      await run("tar", ["-xzf", file, "-C", folder, "--strip-components=1"]);
+      dependencies[name] = "*";
+    }
     await consumer.write("package.json", JSON.stringify({ private: true, type, dependencies }));
     await consumer.runWith({ npm_config_engine_strict: "true", ...environment }, "npm", "install");
     return consumer;

@@ -1,4 +1,5 @@
-import { readFile } from "node:fs/promises";
+import { readFile, symlink } from "node:fs/promises";
+import { join, resolve } from "node:path";
 import { EmbeddedServer } from "@quorate/testing";
 import { afterAll, beforeAll, describe, expect, inject, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
@@ -27,19 +28,21 @@ async function install(version: string, adapters: Adapters): Promise<Consumer> {
     pinned,
   ]);
   const dependencies = {
-    ...Object.fromEntries(own.map(({ name, file }) => [name, `file:${file}`])),
     ...Object.fromEntries(platforms),
     "@nestjs/common": version,
     "@nestjs/core": version,
     "reflect-metadata": version === "10.0.0" ? "0.1.14" : "0.2.2",
-    rxjs: "7.8.2",
   };
-  return Consumer.install(dependencies, {
+  const consumer = await Consumer.unpack(own, dependencies, {
+    // npm still checks the ranges of all peers. It omits rxjs, whose thousands of files this repository already has.
+    npm_config_omit: "peer",
     // NestJS 12 supports Node.js 20, but its dependency file-type declares 22.
     npm_config_engine_strict: "false",
     // @nestjs/core 12.0.0 declares version 11 of @nestjs/common as its peer.
     npm_config_legacy_peer_deps: String(version === "12.0.0"),
   });
+  await symlink(resolve("node_modules/rxjs"), join(consumer.directory, "node_modules/rxjs"));
+  return consumer;
 }
 
 describe.for(releases)("NestJS %s", ([version, adapters]) => {
