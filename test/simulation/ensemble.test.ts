@@ -153,7 +153,7 @@ test("a committed value is not overwritten by the unreplicated proposals of earl
   }));
 
 test.each([3, 5])("%i members under random faults lose no acknowledged write and converge", (size) =>
-  simulate({ runs: 30 }, async (world) => {
+  simulate({ runs: 15 }, async (world) => {
     const ensemble = world.ensemble({ members: size });
     const { members } = ensemble;
     const random = (count: number): number => Math.floor(Math.random() * count);

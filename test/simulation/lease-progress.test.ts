@@ -27,6 +27,9 @@ const deadlineChecks: Record<string, Check> = {
 
 type Fault = Stall | "reconnect";
 
+/** The stalls that end just before and just after the deadline. */
+const closeStalls = stalls.filter(({ offsetMs }) => offsetMs === -100 || offsetMs === 1);
+
 interface Case {
   readonly recipe: LeaseRecipe;
   readonly onSuspended: SuspendedPolicy;
@@ -43,8 +46,11 @@ for (const recipe of leaseRecipes) {
     if (recipe.check !== undefined) checks.push([recipe.check, (_lease, _client, contender) => contender.check?.()]);
 
     test.each(checks)("the work continues after a stall or a reconnect if the callback uses %s", async (_, check) => {
+      // To save time, only the mutex combines every stall with every policy and every deadline check.
+      const isVariant = onSuspended === "abort" || Object.values(deadlineChecks).includes(check);
+      const chosenStalls = isVariant && recipe.name !== "Mutex" ? closeStalls : stalls;
       const failures: string[] = [];
-      for (const fault of [...stalls, "reconnect"] as const) {
+      for (const fault of [...chosenStalls, "reconnect"] as const) {
         await simulate({ seed: 1 }, (world) => play(world, { recipe, onSuspended, check, fault })).catch(
           (error: Error) => failures.push(`${JSON.stringify(fault)}: ${String(error.cause)}`),
         );

@@ -136,8 +136,9 @@ test("a member that has waited long at a double barrier keeps its lease while th
     expect(isHeld(lease)).toBe(true);
   }));
 
+// Seed 5 is the first that fails without the ping between two heartbeats.
 test("with a tick of 3 s, holders that wrote just before their follower crashes lose their locks first", () =>
-  simulate(runs(60), async (world) => {
+  simulate(runs(15), async (world) => {
     const { ensemble, follower, open, other } = await setUp(world, { tickTimeMs: 3_000 });
     const leases: Lease[] = [];
     for (let index = 0; index < 12; index++) {

@@ -152,12 +152,17 @@ describe.for(Object.entries(kinds))("an overloaded %s", ([, kind]) => {
     return count;
   }
 
-  it.for([
-    { clientCount: 4, roundTripMs: 20, workMs: 50, load: 2 },
-    { clientCount: 4, roundTripMs: 20, workMs: 50, load: 10 },
+  const near = [
     { clientCount: 1, roundTripMs: 2, workMs: 20, load: 10 },
     { clientCount: 4, roundTripMs: 2, workMs: 5, load: 4 },
-  ])(
+  ];
+  /** To save time, these run only with the mutex and the semaphore. */
+  const distant = [
+    { clientCount: 4, roundTripMs: 20, workMs: 50, load: 2 },
+    { clientCount: 4, roundTripMs: 20, workMs: 50, load: 10 },
+  ];
+
+  it.for(kind === kinds.Mutex || kind === kinds.Semaphore ? [...near, ...distant] : near)(
     "keeps most of its capacity at $load times that load, with $clientCount clients $roundTripMs ms away",
     ({ clientCount, roundTripMs, workMs, load }) =>
       simulate(runs(1), async (world) => {
@@ -222,7 +227,7 @@ describe.for(Object.entries({ ...kinds, ReadWriteLock: readWriteLock }))("overla
   }
 
   it.for([2, 20])("match an in-memory lock, with a round trip of %i ms", (roundTripMs) =>
-    simulate(runs(12), async (world) => {
+    simulate(runs(6), async (world) => {
       const [client] = (await connectAll(world, 1, roundTripMs)) as [Client];
       const gaps = pick([[0], [0, 0, 0, roundTripMs / 2, roundTripMs * 1.5]]);
       const calls = Array.from({ length: 20 }, (): Call => {

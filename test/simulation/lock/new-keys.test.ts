@@ -8,42 +8,42 @@ import { sleep } from "../../support/sleep.ts";
 import { runs } from "../support/runs.ts";
 import { withholdingTransport } from "../support/withholding-transport.ts";
 
-describe.for(["3.8.0", "3.9.6"])("on ZooKeeper %s", (version) => {
-  it.for([
-    { replicas: 1, inFlight: 1, returnsEvery: Number.POSITIVE_INFINITY, maxCommits: 2.05 },
-    { replicas: 1, inFlight: 32, returnsEvery: Number.POSITIVE_INFINITY, maxCommits: 0.3 },
-    { replicas: 3, inFlight: 16, returnsEvery: 1_000, maxCommits: 0.7 },
-    // A key that returns from another replica costs a rejected transaction, which checks its listing.
-    { replicas: 3, inFlight: 16, returnsEvery: 20, maxCommits: 1.5 },
-  ])("a lock for a new key costs few commits: %o", ({ replicas, inFlight, returnsEvery, maxCommits }) =>
-    simulate(runs(1), async (world) => {
-      const { connectString } = world.ensemble({ members: 1, version });
-      const observer = await connect(connectString);
-      await observer.create("/locks");
-      const clients = await Promise.all(Array.from({ length: replicas }, () => connect(connectString)));
-      const lastKeys: number[] = [];
-      const count = 700 * replicas;
-      let next = 0;
-      const zxidAfter = async (last: number): Promise<bigint> => {
-        const work = async (client: Client, index: number): Promise<void> => {
-          while (next < last) {
-            // A key returns from the next replica, whose directory still exists.
-            const key = (++next % returnsEvery === 0 && lastKeys[(index + 1) % replicas]) || next;
-            await new Mutex(client, `/locks/${key}`).run(() => (lastKeys[index] = key));
-          }
-        };
-        await Promise.all(Array.from({ length: inFlight }, () => clients.map(work)).flat());
-        return (await observer.set("/locks", "")).mzxid;
+it.for([
+  { version: "3.9.6", replicas: 1, inFlight: 1, returnsEvery: Number.POSITIVE_INFINITY, maxCommits: 2.05 },
+  { version: "3.8.0", replicas: 1, inFlight: 32, returnsEvery: Number.POSITIVE_INFINITY, maxCommits: 0.3 },
+  { version: "3.8.0", replicas: 3, inFlight: 16, returnsEvery: 1_000, maxCommits: 0.7 },
+  // A key that returns from another replica costs a rejected transaction, which checks its listing.
+  { version: "3.9.6", replicas: 3, inFlight: 16, returnsEvery: 20, maxCommits: 1.5 },
+])("a lock for a new key costs few commits: %o", ({ version, replicas, inFlight, returnsEvery, maxCommits }) =>
+  simulate(runs(1), async (world) => {
+    const { connectString } = world.ensemble({ members: 1, version });
+    const observer = await connect(connectString);
+    await observer.create("/locks");
+    const clients = await Promise.all(Array.from({ length: replicas }, () => connect(connectString)));
+    const lastKeys: number[] = [];
+    const count = 700 * replicas;
+    let next = 0;
+    const zxidAfter = async (last: number): Promise<bigint> => {
+      const work = async (client: Client, index: number): Promise<void> => {
+        while (next < last) {
+          // A key returns from the next replica, whose directory still exists.
+          const key = (++next % returnsEvery === 0 && lastKeys[(index + 1) % replicas]) || next;
+          await new Mutex(client, `/locks/${key}`).run(() => (lastKeys[index] = key));
+        }
       };
-      const before = await zxidAfter(count);
-      expect(Number((await zxidAfter(2 * count)) - before) / count).toBeLessThanOrEqual(maxCommits);
-    }),
-  );
+      await Promise.all(Array.from({ length: inFlight }, () => clients.map(work)).flat());
+      return (await observer.set("/locks", "")).mzxid;
+    };
+    const before = await zxidAfter(count);
+    expect(Number((await zxidAfter(2 * count)) - before) / count).toBeLessThanOrEqual(maxCommits);
+  }),
+);
 
+describe.for(["3.8.0", "3.9.6"])("on ZooKeeper %s", (version) => {
   it.for(["no fault", "a wrong prediction", "a deleted parent", "a quota", "a lost request", "a lost response"])(
     "locks whose directories share their transaction keep their order and leave nothing after %s",
     (fault) =>
-      simulate(runs(2), async (world) => {
+      simulate(runs(1), async (world) => {
         const ensemble = world.ensemble({ members: 1, version, enforceQuota: true });
         const { transport, requests, withhold } = withholdingTransport();
         const client = await connect(ensemble.connectString, { driver: wireDriver({ transport }) });

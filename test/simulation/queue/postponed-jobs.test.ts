@@ -4,6 +4,7 @@ import { simulate } from "@quorate/testing/simulation";
 import { expect, test } from "vitest";
 import { sleep } from "../../support/sleep.ts";
 import { runs } from "../support/runs.ts";
+import { eventually } from "../support/storm.ts";
 
 test.for([1, 2])("run() completes every postponed job during graceful restarts, with maxAttempts %d", (maxAttempts) =>
   simulate(runs(12), async (world) => {
@@ -27,9 +28,10 @@ test.for([1, 2])("run() completes every postponed job during graceful restarts, 
       });
     }
     await queue.putMany(Array.from({ length: 100 }, (_, index) => index));
-    await world.run("2m");
-    expect(await queue.size()).toBe(0);
-    expect([...deliveries.values()]).toEqual(Array.from({ length: 100 }, () => 3));
+    await eventually(world, async () => {
+      expect([...deliveries.values()]).toEqual(Array.from({ length: 100 }, () => 3));
+      expect(await queue.size()).toBe(0);
+    });
     expect(Math.min(...attempts)).toBe(1);
   }),
 );

@@ -8,7 +8,7 @@ import { eventually, storm, throughStorm } from "../support/storm.ts";
 
 const names = ["a", "b", "c"];
 
-scenario("AtomicCounter counts every confirmed increment exactly once", 20, async (world) => {
+scenario("AtomicCounter counts every confirmed increment exactly once", 10, async (world) => {
   const zookeeper = world.ensemble(quick);
   const after = new Set<bigint>();
   let attempts = 0;

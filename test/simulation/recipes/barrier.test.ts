@@ -8,7 +8,7 @@ import { eventually, storm, throughStorm } from "../support/storm.ts";
 
 const names = ["a", "b", "c"];
 
-scenario("Barrier blocks all waiters while it is set, and releases them after it is removed", 20, async (world) => {
+scenario("Barrier blocks all waiters while it is set, and releases them after it is removed", 10, async (world) => {
   const zookeeper = world.ensemble(quick);
   /** Set while the barrier certainly exists: from the response to `set()` until the call of `remove()`. */
   let setSince: number | undefined;

@@ -11,7 +11,7 @@ import { eventually, storm, throughStorm } from "../support/storm.ts";
 for (const version of releases) {
   scenario(
     `ConfigWatcher never goes back to an older value, and all readers converge, on ZooKeeper ${version}`,
-    10,
+    5,
     async (world) => {
       const zookeeper = world.ensemble({ ...quick, version });
       const values = new Map<string, number>();

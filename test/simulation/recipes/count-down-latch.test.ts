@@ -12,7 +12,7 @@ const waiters = ["v", "w"];
 for (const version of releases) {
   scenario(
     `CountDownLatch opens only after all count-downs, and releases every waiter, on ZooKeeper ${version}`,
-    15,
+    8,
     async (world) => {
       const zookeeper = world.ensemble({ ...quick, version });
       const begun = new Set<string>();

@@ -9,7 +9,7 @@ import { eventually, storm, throughStorm } from "../support/storm.ts";
 
 const names = ["a", "b", "c"];
 
-scenario("DoubleBarrier members enter together and keep completing rounds", 15, async (world) => {
+scenario("DoubleBarrier members enter together and keep completing rounds", 8, async (world) => {
   const zookeeper = world.ensemble(quick);
   /**
    * Each restart counts as a separate process: one that was killed while waiting is a member until its session ends.

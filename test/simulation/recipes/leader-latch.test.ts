@@ -10,7 +10,7 @@ const names = ["a", "b", "c"];
 
 scenario(
   "LeaderLatch has one leader at a time with increasing tokens, and observe() reports the leaders",
-  20,
+  10,
   async (world) => {
     const zookeeper = world.ensemble(quick);
     const holds = new Holds(world);

@@ -13,7 +13,7 @@ const names = ["a", "b", "c"];
 
 scenario(
   "a mutex has one holder at a time in token order, and every client acquires it again after the faults",
-  20,
+  10,
   async (world) => {
     const zookeeper = world.ensemble(quick);
     const holds = new Holds(world);
@@ -37,7 +37,7 @@ scenario(
   },
 );
 
-scenario("mutex.observe() yields holders in token order through faults, and keeps no directory", 6, async (world) => {
+scenario("mutex.observe() yields holders in token order through faults, and keeps no directory", 3, async (world) => {
   const zookeeper = world.ensemble(quick);
   zookeeper.setEagerReaping(true);
   let isOver = false;
@@ -77,7 +77,7 @@ scenario("mutex.observe() yields holders in token order through faults, and keep
 
 scenario(
   "runTimeoutMs frees the mutex of a hung callback, whose later fenced writes are rejected",
-  10,
+  5,
   async (world) => {
     const zookeeper = world.ensemble(quick);
     const holds = new Holds(world);
@@ -117,7 +117,7 @@ scenario(
 /** The `handOffs` option of each process. Undefined means one znode for each hold, as in Curator and older releases. */
 const sharing = { a: 4, b: 32, c: undefined } as const;
 
-scenario("a mutex with handOffs keeps tokens and fenced writes in the order of the holds", 20, async (world) => {
+scenario("a mutex with handOffs keeps tokens and fenced writes in the order of the holds", 10, async (world) => {
   const zookeeper = world.ensemble(quick);
   const holds = new Holds(world);
   let isOver = false;

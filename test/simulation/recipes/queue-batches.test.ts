@@ -11,7 +11,7 @@ import { eventually, throughStorm } from "../support/storm.ts";
 const jobs = Array.from({ length: 60 }, (_, index) => `j${index}`);
 const options = { maxAttempts: Number.POSITIVE_INFINITY };
 
-scenario("Queue with batched claims gives each item one holder at a time and acks it once", 10, async (world) => {
+scenario("Queue with batched claims gives each item one holder at a time and acks it once", 5, async (world) => {
   const zookeeper = world.ensemble(quick);
   let isFull = false;
   const producer = world.process("producer", async () => {

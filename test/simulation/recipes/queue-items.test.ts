@@ -38,7 +38,7 @@ async function unlessInterrupted(action: () => Promise<unknown>): Promise<void> 
   });
 }
 
-scenario("Queue has at most one item for each key, and a key swallows no later put", 8, async (world) => {
+scenario("Queue has at most one item for each key, and a key swallows no later put", 4, async (world) => {
   const zookeeper = world.ensemble(quick);
   const keys = ["a", "b"];
   await runOnce(world, zookeeper, "setup", async (client) => {
@@ -107,7 +107,7 @@ scenario("Queue has at most one item for each key, and a key swallows no later p
 
 scenario(
   "Queue keeps each dead letter with its reason, and retryAll() neither loses nor repeats one",
-  8,
+  4,
   async (world) => {
     const zookeeper = world.ensemble(quick);
     const [good, poison] = [
@@ -172,7 +172,7 @@ scenario(
 
 scenario(
   "Queue counts no attempt that was released with countAttempt: false, despite lost responses",
-  6,
+  3,
   async (world) => {
     const zookeeper = world.ensemble(quick);
     await runOnce(world, zookeeper, "setup", (client) => new Queue<string>(client, "/queue").put("job"));

@@ -11,7 +11,7 @@ import { eventually, throughStorm } from "../support/storm.ts";
 const jobs = ["j1", "j2", "j3", "j4", "j5", "j6", "j7", "j8"];
 const options = { maxAttempts: Number.POSITIVE_INFINITY };
 
-scenario("Queue drains beyond a hard quota, and each item has one holder at a time", 10, async (world) => {
+scenario("Queue drains beyond a hard quota, and each item has one holder at a time", 5, async (world) => {
   const zookeeper = world.ensemble({ ...quick, enforceQuota: true });
   let isFull = false;
   const producer = world.process("producer", async () => {

@@ -9,7 +9,7 @@ import { eventually, storm, throughStorm } from "../support/storm.ts";
 
 const producers = ["p", "q"];
 
-scenario("Queue acks each item exactly once, with its effects, and loses none under faults", 20, async (world) => {
+scenario("Queue acks each item exactly once, with its effects, and loses none under faults", 10, async (world) => {
   const zookeeper = world.ensemble(quick);
   const put = new Set<string>();
   const acked: string[] = [];

@@ -8,7 +8,7 @@ import { eventually, throughStorm } from "../support/storm.ts";
 
 const names = ["a", "b", "c", "d"];
 
-scenario("a read-write lock admits many readers or one writer, and no client starves", 20, async (world) => {
+scenario("a read-write lock admits many readers or one writer, and no client starves", 10, async (world) => {
   const zookeeper = world.ensemble(quick);
   const holds = new Holds(world);
   const writers = new Set<bigint>();

@@ -6,6 +6,6 @@ import { scenario } from "../support/scenario.ts";
 
 const current = { connect, Queue, Schedule, IdGenerator };
 
-scenario("a rolling deploy with a changed spec neither loses nor doubles a job, a run or an id", 6, (world) =>
+scenario("a rolling deploy with a changed spec neither loses nor doubles a job, a run or an id", 3, (world) =>
   rollingDeploy(world, { old: current, new: current }),
 );

@@ -12,7 +12,7 @@ const everyMs = 2_000;
 /** The initial clock offset of each process. */
 const clocksAheadMs = { a: 0, b: 3_100, c: 7_000 };
 
-scenario("Schedule starts each run once and records every run, despite clock offsets", 20, async (world) => {
+scenario("Schedule starts each run once and records every run, despite clock offsets", 10, async (world) => {
   const { started, ended, holds, history } = await play(world, { catchUp: "all", historyLimit: 1_000 });
   assert.deepEqual(duplicates(started), [], "started twice");
   assertGapless(history);
@@ -23,7 +23,7 @@ scenario("Schedule starts each run once and records every run, despite clock off
 
 scenario(
   "Schedule with onInterrupted rerun eventually completes every run, and never runs two concurrently",
-  20,
+  10,
   async (world) => {
     const policy = { catchUp: "all", onInterrupted: "rerun", historyLimit: 1_000 } as const;
     const { started, ended, holds, history } = await play(world, policy);

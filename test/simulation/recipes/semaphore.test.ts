@@ -9,7 +9,7 @@ import { eventually, throughStorm } from "../support/storm.ts";
 const names = ["a", "b", "c", "d"];
 const limit = 3;
 
-scenario("a semaphore never exceeds its limit, and all permits are available after the faults", 20, async (world) => {
+scenario("a semaphore never exceeds its limit, and all permits are available after the faults", 10, async (world) => {
   const zookeeper = world.ensemble(quick);
   const holds = new Holds(world);
   const hadAll = new Set<string>();

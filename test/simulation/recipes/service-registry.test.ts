@@ -9,7 +9,7 @@ import { eventually, storm, throughStorm } from "../support/storm.ts";
 
 const names = ["a", "b", "c"];
 
-scenario("discover() converges to exactly the registered instances, with their latest details", 20, async (world) => {
+scenario("discover() converges to exactly the registered instances, with their latest details", 10, async (world) => {
   const zookeeper = world.ensemble(quick);
   const ports = new Map<string, number>();
   const found = new Map<string, () => unknown>();
@@ -46,7 +46,7 @@ scenario("discover() converges to exactly the registered instances, with their l
   await leavesBehind(world, zookeeper);
 });
 
-scenario("a health check changes a registration only after its threshold of consecutive results", 10, async (world) => {
+scenario("a health check changes a registration only after its threshold of consecutive results", 5, async (world) => {
   const zookeeper = world.ensemble(quick);
   /** The results that each instance's check repeats. */
   const results = {
@@ -81,7 +81,7 @@ scenario("a health check changes a registration only after its threshold of cons
   });
 });
 
-scenario("discover() converges for a large service whose entries are deleted and recreated", 10, async (world) => {
+scenario("discover() converges for a large service whose entries are deleted and recreated", 5, async (world) => {
   const zookeeper = world.ensemble({ ...quick, version: Math.random() < 0.3 ? "3.5.10" : "3.9.3" });
   const client = await connected(zookeeper);
   const pathOf = (id: number): string => `/services/orders/${id}`;

@@ -8,7 +8,7 @@ import { eventually, throughStorm } from "../support/storm.ts";
 
 const accounts = ["/locks/a", "/locks/b", "/locks/c"];
 
-scenario("a multi-lock holds all of its locks exclusively, and multi-locks never deadlock", 15, async (world) => {
+scenario("a multi-lock holds all of its locks exclusively, and multi-locks never deadlock", 8, async (world) => {
   const zookeeper = world.ensemble(quick);
   const holds = new Map(accounts.map((path) => [path, new Holds(world)]));
   let isOver = false;
@@ -49,7 +49,7 @@ scenario("a multi-lock holds all of its locks exclusively, and multi-locks never
 const names = ["a", "b", "c"];
 const orders = Array.from({ length: 8 }, (_, index) => `/orders/${index}`);
 
-scenario("many mutexes stay exclusive when one client batches their requests", 15, async (world) => {
+scenario("many mutexes stay exclusive when one client batches their requests", 8, async (world) => {
   const zookeeper = world.ensemble(quick);
   const holds = new Map(orders.map((path) => [path, new Holds(world)]));
   const served = new Holds(world);

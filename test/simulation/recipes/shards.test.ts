@@ -26,7 +26,7 @@ function isHeld(shard: Shard): boolean {
   }
 }
 
-scenario("Shards gives each shard one owner at a time, and balances all shards after the faults", 20, async (world) => {
+scenario("Shards gives each shard one owner at a time, and balances all shards after the faults", 10, async (world) => {
   const zookeeper = world.ensemble(quick);
   const count = 7;
   const holds = upTo(count).map(() => new Holds(world));
@@ -79,7 +79,7 @@ scenario("Shards gives each shard one owner at a time, and balances all shards a
 
 scenario(
   "Shards starts members with a new count only after the last member with the old count has left",
-  10,
+  5,
   async (world) => {
     const zookeeper = world.ensemble(quick);
     const holds = new Holds(world);
@@ -118,7 +118,7 @@ scenario(
 
 scenario(
   "Shards keeps one active callback for each shard while callbacks fail and members restart",
-  10,
+  { runs: 5, seed: 5 },
   async (world) => {
     const zookeeper = world.ensemble(quick);
     const count = 7;

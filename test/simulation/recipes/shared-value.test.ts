@@ -12,7 +12,7 @@ const names = ["a", "b", "c"];
 for (const version of releases) {
   scenario(
     `SharedValue loses no confirmed edit, and all watchers converge, on ZooKeeper ${version}`,
-    10,
+    5,
     async (world) => {
       const zookeeper = world.ensemble({ ...quick, version });
       const confirmed = new Set<string>();

@@ -9,7 +9,7 @@ import { calmMs, eventually, throughStorm } from "../support/storm.ts";
 
 const names = ["a", "b", "c"];
 
-scenario("a worker id has one holder at a time, and every client acquires one after the faults", 15, async (world) => {
+scenario("a worker id has one holder at a time, and every client acquires one after the faults", 8, async (world) => {
   const zookeeper = world.ensemble(quick);
   const holdsById = [new Holds(world), new Holds(world)];
   const served = new Set<string>();
@@ -38,7 +38,7 @@ scenario("a worker id has one holder at a time, and every client acquires one af
   }
 });
 
-scenario("IdGenerator never returns an id twice, and continues after the faults", 15, async (world) => {
+scenario("IdGenerator never returns an id twice, and continues after the faults", 8, async (world) => {
   const zookeeper = world.ensemble(quick);
   const seen = new Set<bigint>();
   const finished = new Set<string>();

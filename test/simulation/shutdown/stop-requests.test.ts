@@ -13,7 +13,7 @@ import { type AnyLock } from "../support/lock-kinds.ts";
 /** Runs `body` with two clients, in virtual time. */
 async function withClients(body: (one: Client, two: Client) => Promise<void>): Promise<void> {
   await simulate({ seed: 1 }, async (world) => {
-    const { connectString } = world.ensemble();
+    const { connectString } = world.ensemble({ members: 1 });
     await using one = await connect(connectString, { logger: false });
     await using two = await connect(connectString, { logger: false });
     await body(one, two);

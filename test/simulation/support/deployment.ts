@@ -88,5 +88,6 @@ export function operationsScenario(
   play: (deployment: Deployment) => Promise<void>,
   settings: EnsembleSettings = {},
 ): void {
-  scenario(`operations: ${title}`, 5, (world) => play(new Deployment(world, settings)));
+  // These seeds draw ensembles of one and three members, and runs with and without outages.
+  scenario(`operations: ${title}`, { runs: 3, seed: 4 }, (world) => play(new Deployment(world, settings)));
 }

@@ -12,11 +12,15 @@ export const scenarios: Scenario[] = [];
 
 const vitest = process.env["VITEST"] === undefined ? undefined : await import("vitest");
 
+/** A number of runs from seed 1, or from the seed whose runs draw each of the scenario's variants. */
+type UsualRuns = number | { readonly runs: number; readonly seed: number };
+
 /**
  * Declares a scenario. Under vitest it is a test with `usualRuns` runs; otherwise it is registered for
  * `npm run simulate`.
  */
-export function scenario(title: string, usualRuns: number, play: Scenario["play"]): void {
+export function scenario(title: string, usualRuns: UsualRuns, play: Scenario["play"]): void {
   scenarios.push({ title, play });
-  vitest?.test(title, () => simulate(runs(usualRuns), play));
+  const options = typeof usualRuns === "number" ? runs(usualRuns) : runs(usualRuns.runs, usualRuns.seed);
+  vitest?.test(title, () => simulate(options, play));
 }

@@ -119,8 +119,8 @@ describe("a reader with a heap of 256 MB", { timeout: 240_000 }, () => {
 });
 
 test.each([
-  ["paths", 1_100, "1"],
-  ["paths and data together", 600, json.levels(600)],
+  ["paths", 1_010, "1"],
+  ["paths and data together", 200, json.levels(900)],
 ])("ConfigTree rejects %s of more than 1,000 levels, and recovers", async (_, levels, data) => {
   await client.create(path, '{"ok":1}');
   await using tree = await ConfigTree.open(client, path);
