@@ -11,7 +11,7 @@ import { refusingPort } from "../support/network/refusing-port.ts";
 import { provider } from "../support/servers/ensembles.ts";
 import { dockerLeftovers } from "../support/servers/leftovers.ts";
 import { providersHere } from "../support/servers/providers.ts";
-import { QuorateProcess, quorate, quorateJson } from "./support/quorate.ts";
+import { called, calledJson, QuorateProcess, quorate, quorateJson } from "./support/quorate.ts";
 
 interface View {
   readonly connectString: string;
@@ -46,6 +46,9 @@ const up = (...more: string[]): string[] => [
   ...more,
 ];
 
+/** Each process would load Testcontainers again, which takes seconds. The `ensemble` commands need no connect string. */
+const inProcess = { connect: "" };
+
 test("ensemble stop, start and restart keep the data until ensemble down", async () => {
   const first = await quorateJson<View>(up("--observers", "1"));
   expect(first).toMatchObject({ quorum: true, asConfigured: true });
@@ -62,31 +65,31 @@ test("ensemble stop, start and restart keep the data until ensemble down", async
     await client.create("/kept", "data");
   }
   // Options that conflict with the existing ensemble are rejected.
-  expect(await quorate(up("--nodes", "5"))).toMatchObject({ status: 4 });
+  expect(await called(up("--nodes", "5"), inProcess)).toMatchObject({ status: 4 });
 
   const stopped = await quorateJson<View>(["ensemble", "stop", "1", "2", "--dir", dir]);
   expect(stopped.members.map(({ mode }) => mode).slice(0, 2)).toEqual(["stopped", "stopped"]);
   expect(stopped.quorum).toBe(false);
-  expect(await quorate(["ensemble", "status", "--dir", dir])).toMatchObject({ status: 1 });
-  expect(await quorate(["ensemble", "stop", "9", "--dir", dir])).toMatchObject({ status: 2 });
+  expect(await called(["ensemble", "status", "--dir", dir], inProcess)).toMatchObject({ status: 1 });
+  expect(await called(["ensemble", "stop", "9", "--dir", dir], inProcess)).toMatchObject({ status: 2 });
 
   expect(await quorate(["ensemble", "start", "--timeout", "1ms", "--dir", dir])).toMatchObject({ status: 7 });
-  expect(await quorateJson<View>(["ensemble", "start", "--dir", dir])).toMatchObject({
+  expect(await calledJson<View>(["ensemble", "start", "--dir", dir], inProcess)).toMatchObject({
     quorum: true,
     asConfigured: true,
   });
   // Restart one at a time while the members are serving, and all together when they are stopped.
   for (const before of [[], ["ensemble", "stop", "--dir", dir]]) {
-    if (before.length > 0) await quorateJson(before);
-    expect(await quorateJson<View>(["ensemble", "restart", "--dir", dir])).toMatchObject({
+    if (before.length > 0) await calledJson(before, inProcess);
+    expect(await calledJson<View>(["ensemble", "restart", "--dir", dir], inProcess)).toMatchObject({
       quorum: true,
       asConfigured: true,
     });
   }
-  const again = await quorateJson<View>(up());
+  const again = await calledJson<View>(up(), inProcess);
   expect(again.connectString).toBe(first.connectString);
-  expect(await quorate(["get", "/kept"], { connect: again.connectString })).toMatchObject({ stdout: "data" });
-  expect(await quorate(["status"], { connect: again.connectString })).toMatchObject({ status: 0 });
+  expect(await called(["get", "/kept"], { connect: again.connectString })).toMatchObject({ stdout: "data" });
+  expect(await called(["status"], { connect: again.connectString })).toMatchObject({ status: 0 });
 
   const { id } = JSON.parse(await readFile(join(dir, "ensemble.json"), "utf8")) as { readonly id: string };
   expect(await quorate(["ensemble", "down", "--dir", dir])).toMatchObject({ status: 0 });
