@@ -8,6 +8,9 @@ export interface TsConfig {
   readonly compilerOptions?: object;
 }
 
+/** The repository's settings, but with the built declarations, so that the compiler does not check the sources too. */
+export const builtConfig: TsConfig = { extends: "../tsconfig.base.json", compilerOptions: { customConditions: [] } };
+
 /**
  * Type-checks each block as its own module, and returns the errors with their document and line.
  *
@@ -66,7 +69,8 @@ class BlockDirectory implements Disposable {
     const config = { ...base, compilerOptions, include: ["*.ts"] };
     writeFileSync(join(this.#path, "tsconfig.json"), JSON.stringify(config));
     const tsc = resolve("node_modules/typescript/bin/tsc");
-    const args = [tsc, "-p", this.#path, "--pretty", "false"];
+    // Each thread would resolve the same declarations again, which doubles the CPU time.
+    const args = [tsc, "-p", this.#path, "--pretty", "false", "--singleThreaded"];
     const { stdout, stderr } = spawnSync(process.execPath, args, { encoding: "utf8" });
     return `${stdout}${stderr}`.split("\n").filter(Boolean);
   }

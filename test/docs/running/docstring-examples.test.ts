@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { typeErrors } from "../compile.ts";
+import { builtConfig, typeErrors } from "../compile.ts";
 import { type CodeBlock, docstringExamples } from "../documents.ts";
 
 /**
@@ -21,5 +21,5 @@ async function withDeclarations(example: CodeBlock): Promise<CodeBlock> {
 test("every @example of the packages type-checks", async () => {
   const examples = await Promise.all(docstringExamples().map(withDeclarations));
   expect(examples.length).toBeGreaterThan(20);
-  expect(typeErrors(examples)).toEqual([]);
+  expect(typeErrors(examples, builtConfig)).toEqual([]);
 });

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { type TsConfig, typeErrors } from "../compile.ts";
+import { builtConfig, type TsConfig, typeErrors } from "../compile.ts";
 import { type CodeBlock, codeBlock, codeBlocks, documents } from "../documents.ts";
 
 test("every ts block of the documents type-checks", () => {
@@ -7,7 +7,8 @@ test("every ts block of the documents type-checks", () => {
   expect(blocks.map(({ path }) => path)).toContain("README.md");
   // Only test/packaging/typeorm.test.ts installs TypeORM, so that test type-checks this block.
   const withTypeOrm = "docs/operating/nestjs.md#database-transactions";
-  expect(typeErrors(blocks.filter(({ name }) => name !== withTypeOrm))).toEqual([]);
+  const checked = blocks.filter(({ name }) => name !== withTypeOrm);
+  expect(typeErrors(checked, builtConfig)).toEqual([]);
 });
 
 /** The settings that the manual gives its readers. They resolve Quorate to its built declarations. */
