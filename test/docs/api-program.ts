@@ -12,8 +12,14 @@ const config = ts.parseJsonConfigFileContent(
   ts.sys,
   resolve("docs/theme"),
 );
-export const program: ts.Program = ts.createProgram(config.fileNames, config.options);
-export const checker: ts.TypeChecker = program.getTypeChecker();
+
+/**
+ * @param files the entry points. Default: every source file of the libraries
+ * @param options overrides the site's options
+ */
+export function createProgram(files: readonly string[] = config.fileNames, options?: ts.CompilerOptions): ts.Program {
+  return ts.createProgram(files, { ...config.options, ...options });
+}
 
 export const isOwn = ({ fileName }: ts.SourceFile): boolean => /\/packages\/\w+\/src\//.test(fileName);
 

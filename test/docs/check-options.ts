@@ -1,7 +1,7 @@
 /** Checks that `foreign-options.ts` knows every option of every package. `npm run check` runs this script. */
 import assert from "node:assert/strict";
 import { mayIgnore, safetyOptions } from "../../packages/core/src/arguments/foreign-options.ts";
-import { checker, descendants, isOwn, program, ts } from "./api-program.ts";
+import { createProgram, descendants, isOwn, ts } from "./api-program.ts";
 
 /** These tables describe an object inside an option, such as `retry: { retries }`, which no other call receives. */
 const nestedTables = [
@@ -20,6 +20,8 @@ const nestedTables = [
   "testing/src/proxy/reply-drop.ts matchNames",
 ];
 
+const program = createProgram();
+const checker = program.getTypeChecker();
 const options = program
   .getSourceFiles()
   .filter(isOwn)

@@ -1,14 +1,20 @@
 import { resolve } from "node:path";
 import { expect, test } from "vitest";
-import { checker, descendants, isOwn, program, ts } from "../api-program.ts";
+import { createProgram, descendants, isOwn, ts } from "../api-program.ts";
+
+const recipes = ["lock", "leader", "config", "registry", "liveness", "shards", "schedule", "sync"];
+const indexOf = (name: string): string => resolve(`packages/${name}/src/index.ts`);
+// Only Quorate's own types matter, so the compiler does not load those of JavaScript and Node.js.
+const program = createProgram(["core", ...recipes].map(indexOf), { noLib: true, types: [] });
+const checker = program.getTypeChecker();
 
 function resolved(symbol: ts.Symbol): ts.Symbol {
   return symbol.flags & ts.SymbolFlags.Alias ? checker.getAliasedSymbol(symbol) : symbol;
 }
 
-function exportsOf(file: string): ts.Symbol[] {
-  const module = checker.getSymbolAtLocation(program.getSourceFile(resolve(file)) ?? expect.unreachable(file));
-  return checker.getExportsOfModule(module ?? expect.unreachable(file));
+function exportsOf(name: string): ts.Symbol[] {
+  const module = checker.getSymbolAtLocation(program.getSourceFile(indexOf(name)) ?? expect.unreachable(name));
+  return checker.getExportsOfModule(module ?? expect.unreachable(name));
 }
 
 /** Only the recipes construct these classes. */
@@ -61,17 +67,14 @@ function typesUsedBy(symbol: ts.Symbol): ts.Symbol[] {
     });
 }
 
-test.each(["lock", "leader", "config", "registry", "liveness", "shards", "schedule", "sync"])(
-  "@quorate/%s exports the types that its signatures use",
-  (name) => {
-    const current = exportsOf(`packages/${name}/src/index.ts`);
-    const exported = current.map(resolved);
-    const ofCore = exportsOf("packages/core/src/index.ts").map(resolved);
-    // The members of `Client` and `Lease` lead to all of the client's types, which a user imports from there.
-    const own = current.filter(({ declarations = [] }) => !declarations.some(isHidden)).map(resolved);
-    const used = own.filter((symbol) => !ofCore.includes(symbol)).flatMap(typesUsedBy);
-    expect(used.map((symbol) => symbol.name)).toContain("Client");
-    const missing = used.filter((symbol) => !exported.includes(symbol) && !abbreviations.includes(symbol.name));
-    expect([...new Set(missing.map((symbol) => symbol.name))]).toEqual([]);
-  },
-);
+test.each(recipes)("@quorate/%s exports the types that its signatures use", (name) => {
+  const current = exportsOf(name);
+  const exported = current.map(resolved);
+  const ofCore = exportsOf("core").map(resolved);
+  // The members of `Client` and `Lease` lead to all of the client's types, which a user imports from there.
+  const own = current.filter(({ declarations = [] }) => !declarations.some(isHidden)).map(resolved);
+  const used = own.filter((symbol) => !ofCore.includes(symbol)).flatMap(typesUsedBy);
+  expect(used.map((symbol) => symbol.name)).toContain("Client");
+  const missing = used.filter((symbol) => !exported.includes(symbol) && !abbreviations.includes(symbol.name));
+  expect([...new Set(missing.map((symbol) => symbol.name))]).toEqual([]);
+});
