@@ -32,8 +32,7 @@ let consumer: Consumer;
 
 beforeAll(async () => {
   const wanted = inject("tarballs").filter(({ name }) => bundled.includes(name.replace("@quorate/", "")));
-  const quorate = Object.fromEntries(wanted.map(({ name, file }) => [name, `file:${file}`]));
-  consumer = await Consumer.install({ ...quorate, ...bundlers });
+  consumer = await Consumer.unpack(wanted, bundlers);
   await cp("test/packaging/bundles/bundle.mjs", join(consumer.directory, "bundle.mjs"));
   await cp("test/packaging/bundles/service.ts", join(consumer.directory, "service.js"));
 });

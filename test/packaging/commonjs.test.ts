@@ -1,5 +1,5 @@
 import { readFile } from "node:fs/promises";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import { EmbeddedServer } from "@quorate/testing";
 import { afterAll, beforeAll, expect, inject, test } from "vitest";
 import { codeBlock } from "../docs/documents.ts";
@@ -18,15 +18,14 @@ const devDependencies = {
   vitest: "4.1.12",
 };
 
-/** A project as `npm init -y` creates it, with every package. */
+/** A project as `npm init -y` creates it, with every library. */
 let consumer: Consumer;
 /** Every subpath of every library. */
 const specifiers: string[] = [];
 
 beforeAll(async () => {
-  const tarballs = inject("tarballs");
-  const quorate = Object.fromEntries(tarballs.map(({ name, file }) => [name, `file:${file}`]));
-  consumer = await Consumer.install({ ...quorate, ...devDependencies }, {}, "commonjs");
+  const tarballs = inject("tarballs").filter(({ name }) => name !== "quorate");
+  consumer = await Consumer.unpack(tarballs, devDependencies, {}, "commonjs");
   for (const { name } of tarballs) {
     const manifest = await readFile(join(consumer.directory, "node_modules", name, "package.json"), "utf8");
     const subpaths = Object.keys(JSON.parse(manifest).exports).filter((subpath) => subpath !== "./package.json");
@@ -39,33 +38,41 @@ afterAll(() => consumer?.[Symbol.asyncDispose]());
 /** vitest is an ES module, and loads only in its own runner. */
 const withoutVitest = (): string[] => specifiers.filter((specifier) => specifier !== "@quorate/testing/vitest");
 
-async function compile(compilerOptions: object, files: Readonly<Record<string, string>>): Promise<void> {
+/** The project's compiler, and this repository's, which is many times faster but has no `node10`. */
+const compilers = { 5: "node_modules/.bin/tsc", 7: resolve("node_modules/.bin/tsc") };
+
+async function compile(
+  typescript: keyof typeof compilers,
+  compilerOptions: object,
+  files: Readonly<Record<string, string>>,
+): Promise<void> {
   for (const [file, text] of Object.entries(files)) await consumer.write(file, text);
   const common = { target: "es2021", strict: true, types: ["node"], noEmit: true, skipDefaultLibCheck: true };
   const tsconfig = { compilerOptions: { ...common, ...compilerOptions }, files: Object.keys(files) };
   await consumer.write("tsconfig.types.json", JSON.stringify(tsconfig));
-  await consumer.run("node_modules/.bin/tsc", "-p", "tsconfig.types.json");
+  await consumer.run(compilers[typescript], "-p", "tsconfig.types.json");
 }
 
 const reExports = (names: readonly string[]): string =>
   names.map((specifier, index) => `export * as m${index} from "${specifier}";`).join("\n");
 
 test.for([
-  { module: "commonjs", moduleResolution: "node10" },
-  { module: "node16", moduleResolution: "node16" },
-  { module: "nodenext", moduleResolution: "nodenext" },
-  { module: "esnext", moduleResolution: "bundler" },
-])("every subpath compiles with moduleResolution $moduleResolution", async (options) => {
+  { typescript: 5, module: "commonjs", moduleResolution: "node10" },
+  { typescript: 7, module: "node16", moduleResolution: "node16" },
+  { typescript: 7, module: "nodenext", moduleResolution: "nodenext" },
+  { typescript: 7, module: "esnext", moduleResolution: "bundler" },
+] as const)("every subpath compiles with moduleResolution $moduleResolution", async ({ typescript, ...options }) => {
   const all = reExports(withoutVitest());
-  await compile({ ...options, skipLibCheck: false }, { "all.ts": all, "all.mts": all });
+  await compile(typescript, { ...options, skipLibCheck: false }, { "all.ts": all, "all.mts": all });
   // vitest's own declarations do not compile under every resolution.
   const fixture = `import { test } from "@quorate/testing/vitest";
     test("has a typed fixture", ({ zookeeper }) => void zookeeper.connectString.length);`;
-  await compile({ ...options, skipLibCheck: true }, { "fixture.ts": fixture });
+  await compile(typescript, { ...options, skipLibCheck: true }, { "fixture.ts": fixture });
 });
 
 test("a Client from a CommonJS module has the type that an ES module expects", async () => {
   await compile(
+    5,
     { module: "node16", skipLibCheck: true },
     {
       "client.cts": 'import { connect } from "@quorate/core"; export const client = connect("");',

@@ -75,8 +75,7 @@ beforeAll(async () => {
   const tarballs = inject("tarballs").filter(({ name }) =>
     /\/(protocol|core|document|config|lock|leader|registry)$/.test(name),
   );
-  consumer = await Consumer.install({
-    ...Object.fromEntries(tarballs.map(({ name, file }) => [name, `file:${file}`])),
+  consumer = await Consumer.unpack(tarballs, {
     next: "16.5.3",
     react: "19.3.1",
     "react-dom": "19.3.1",

@@ -33,7 +33,6 @@ beforeAll(async () => {
     /\/(protocol|core|document|lock|leader|schedule|sync|nestjs)$/.test(name),
   );
   const dependencies = {
-    ...Object.fromEntries(own.map(({ name, file }) => [name, `file:${file}`])),
     "@nestjs/common": "11.2.14",
     "@nestjs/core": "11.2.14",
     "@nestjs/typeorm": "12.0.3",
@@ -43,7 +42,7 @@ beforeAll(async () => {
     "typeorm-transactional": "0.5.0",
   };
   // The `engines` of TypeORM 1 exclude some Node.js versions that Quorate supports.
-  consumer = await Consumer.install(dependencies, { npm_config_engine_strict: "false" });
+  consumer = await Consumer.unpack(own, dependencies, { npm_config_engine_strict: "false" });
   const { code } = codeBlock("docs/operating/nestjs.md#database-transactions");
   await consumer.write("sample.ts", code);
   await consumer.write("swapped.ts", code.replace(/( +@WithLock\(.*\n)( +@Transactional\(.*\n)/, "$2$1"));
