@@ -2,23 +2,43 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import type { JsonTestResults } from "vitest/node";
 import { RunningProcess } from "../support/process/running-process.ts";
 import { folderOf, runOn } from "./support/runtimes.ts";
 
+/** Selections of the dispatcher's tests, by their full names. */
+const selections = {
+  // The limits on open views need thousands of requests, and do not depend on undici.
+  "the dispatcher's tests": /^(?!.*views are limited to)/,
+  "the dispatcher's tests of the global fetch": /global (fetch|dispatcher)|legacy handler/,
+};
+
 /**
  * Each Node.js version bundles a different undici for its global `fetch`: 6 in Node.js 22, 7 in 24, and 8 in 26. Other
- * projects cover the repository's own versions.
+ * projects cover the repository's own versions, which include undici 7.
  */
 test.for([
-  ["node-22", "undici-6"],
-  ["node-24", "undici-8"],
-  ["node-26", "undici-7"],
-  ["node-26", "undici-8"],
-] as const)("the dispatcher's tests pass on %s with %s", async ([node, undici]) => {
-  const options = ["--config", "test/runtimes/support/dispatcher.config.ts", "--reporter", "json"];
+  ["the dispatcher's tests", "node-22", "undici-6"],
+  ["the dispatcher's tests", "node-26", "undici-8"],
+  ["the dispatcher's tests of the global fetch", "node-24", "undici-8"],
+  ["the dispatcher's tests of the global fetch", "node-26", "undici-7"],
+] as const)("%s pass on %s with %s", async ([selection, node, undici]) => {
+  const pattern = selections[selection];
+  const options = [
+    "--config",
+    "test/runtimes/support/dispatcher.config.ts",
+    "--reporter",
+    "json",
+    "-t",
+    pattern.source,
+  ];
   const env = { UNDICI: join(folderOf(undici), "index.js") };
-  const report = await runOn(node, ["node_modules/vitest/vitest.mjs", "run", ...options], env);
-  expect(JSON.parse(report)).toMatchObject({ success: true, numPendingTests: 0 });
+  const output = await runOn(node, ["node_modules/vitest/vitest.mjs", "run", ...options], env);
+  const report = JSON.parse(output) as JsonTestResults;
+  const tests = report.testResults.flatMap(({ assertionResults }) => assertionResults);
+  const selected = tests.filter(({ fullName }) => pattern.test(fullName));
+  expect(selected).not.toEqual([]);
+  expect(report).toMatchObject({ success: true, numPassedTests: selected.length });
 });
 
 test.for(["undici-6", "undici-7", "undici-8"] as const)(
