@@ -47,7 +47,9 @@ async function documented(runtime: Runtime): Promise<Outcomes> {
 
 /** Runs a program that uses every package, and then the command. */
 async function found(runtime: Runtime): Promise<Outcomes> {
-  await using binding = runtime.startsWith("node") ? await NativeBinding.compile(runtime) : undefined;
+  // The installed binding was compiled for the Node.js that runs the tests.
+  const needsBinding = runtime.startsWith("node") && runtime !== `node-${process.versions.node.split(".")[0]}`;
+  await using binding = needsBinding ? await NativeBinding.compile(runtime) : undefined;
   const { ca, server } = await makeCertificates();
   const env = { CA: ca, KEY: server.key, CERT: server.cert, ZOOKEEPER_PREBUILD: binding?.folder ?? "" };
   const outcomes = JSON.parse(await runOn(runtime, ["test/runtimes/programs/packages.mjs"], env)) as Outcomes;
