@@ -1,17 +1,8 @@
 // @ts-check
-import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { install } from "./packages.mjs";
+import { install, isDebian } from "./packages.mjs";
 import { EnvironmentError, log, requiresAll, run } from "./shell.mjs";
-
-/** Whether the system is Debian itself. The mirrors of derived distributions do not have Debian's suites. */
-function isDebian() {
-  try {
-    return /^ID="?debian"?$/m.test(readFileSync("/etc/os-release", "utf8"));
-  } catch {
-    return false;
-  }
-}
 
 /**
  * Whether tests may be skipped after this error in installing their prerequisite. On Debian the packages are available,

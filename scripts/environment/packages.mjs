@@ -1,5 +1,5 @@
 // @ts-check
-import { existsSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { EnvironmentError, log, requiresAll, run } from "./shell.mjs";
 
@@ -116,6 +116,17 @@ export async function installCompose() {
   await install([["docker-compose", "docker-compose"]], "Docker Compose is missing, and one example's test needs it");
 }
 
+/** Whether the system is Debian itself. Derived distributions lack its suites and some of its packages. */
+export function isDebian() {
+  try {
+    return /^ID="?debian"?$/m.test(readFileSync("/etc/os-release", "utf8"));
+  } catch {
+    return false;
+  }
+}
+
 export async function installBrowser() {
-  await install([["chromium", "chromium"]], "Chromium is missing, and the inspector's browser tests need it");
+  // The headless shell needs a third of the CPU time.
+  const browser = isDebian() ? "chromium-headless-shell" : "chromium";
+  await install([[browser, browser]], "Chromium is missing, and the inspector's browser tests need it");
 }
