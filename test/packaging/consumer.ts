@@ -3,8 +3,8 @@ import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promis
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
+import type { ProvidedContext } from "vitest";
 import { toolOptions } from "../support/process/tool-options.ts";
-import type { Tarball } from "./tarballs.ts";
 
 const run = promisify(execFile);
 
@@ -51,7 +51,7 @@ export class Consumer implements AsyncDisposable {
    * @param tarballs only libraries: npm would fetch the command from the registry, because its link is missing
    */
   static async unpack(
-    tarballs: readonly Tarball[],
+    tarballs: ProvidedContext["tarballs"],
     others: Readonly<Record<string, string>>,
     environment: NodeJS.ProcessEnv = {},
     type: "module" | "commonjs" = "module",
