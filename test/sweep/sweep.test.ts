@@ -12,7 +12,7 @@ import { allFaults, lateWrites, type VariantName, variants } from "./support/var
 /** Runs each scenario once for every fault at every request that it sends. README.md describes the variables. */
 
 const extent = process.env["SWEEP"];
-const part = extent === undefined ? process.env["SWEEP_PART"] : undefined;
+const onlyPart = extent === undefined ? process.env["SWEEP_PART"] : undefined;
 const [onlyScenario, onlyVariant, onlyFault, onlyRequest] = process.env["SWEEP_CASE"]?.split("/") ?? [];
 
 /** An empty or missing part of `SWEEP_CASE` selects everything. */
@@ -22,7 +22,7 @@ function isSelected(only: string | undefined, name: string): boolean {
 
 /** The default variant takes most of the time, so `SWEEP_PART` runs it only for every third scenario. */
 function isInPart(scenario: Scenario, variant: VariantName): boolean {
-  return part === undefined || variant !== "default" || scenarios.indexOf(scenario) % 3 === Number(part) % 3;
+  return onlyPart === undefined || variant !== "default" || scenarios.indexOf(scenario) % 3 === Number(onlyPart) % 3;
 }
 
 function faultsOf({ holdsLeases, keeps }: Scenario, name: VariantName): readonly FaultName[] {
