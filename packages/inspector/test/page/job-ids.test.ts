@@ -3,7 +3,7 @@ import { eventually } from "../../../../test/support/eventually.ts";
 import type { QueueItem } from "../../src/view.ts";
 
 // The clock would start a timer that reads the document.
-vi.mock("../../src/page/clock.ts", () => ({ beat: { value: 0 } }));
+vi.mock("../../src/page/clock.ts", () => ({ beat: { value: 0, subscribe() {} } }));
 
 const fetched = vi.fn<typeof fetch>();
 const browser = { location: { hash: "" }, history: { pushState() {}, replaceState() {} }, addEventListener() {} };
