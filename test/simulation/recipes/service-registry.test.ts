@@ -81,32 +81,34 @@ scenario("a health check changes a registration only after its threshold of cons
   });
 });
 
-scenario("discover() converges for a large service whose entries are deleted and recreated", 5, async (world) => {
-  const zookeeper = world.ensemble({ ...quick, version: Math.random() < 0.3 ? "3.5.10" : "3.9.3" });
-  const client = await connected(zookeeper);
-  const pathOf = (id: number): string => `/services/orders/${id}`;
-  const entryOf = (id: number, port: number): string => JSON.stringify({ name: "orders", id: String(id), port });
-  await client.create(pathOf(0), entryOf(0, 1), { parents: true });
-  await Promise.all(Array.from({ length: 39 }, (_, id) => client.create(pathOf(id + 1), entryOf(id + 1, 1))));
-  const orders = await new ServiceRegistry(await connected(zookeeper)).discover("orders");
-  world.process("writer", async () => {
-    await using writer = await connected(zookeeper);
-    for (let port = 2; world.now < storm.until; port++) {
-      const id = port % 4;
-      const [path, entry] = [pathOf(id), entryOf(id, port)];
-      const writes = [() => writer.delete(path), () => writer.create(path, entry), () => writer.set(path, entry)];
-      await Promise.allSettled([0, 1, 2].map(async () => writes[Math.floor(Math.random() * 3)]?.()));
-      await pause(200);
-    }
+for (const version of ["3.5.10", "3.9.3"]) {
+  scenario(`discover() converges on ${version} for a large service whose entries are recreated`, 3, async (world) => {
+    const zookeeper = world.ensemble({ ...quick, version });
+    const client = await connected(zookeeper);
+    const pathOf = (id: number): string => `/services/orders/${id}`;
+    const entryOf = (id: number, port: number): string => JSON.stringify({ name: "orders", id: String(id), port });
+    await client.create(pathOf(0), entryOf(0, 1), { parents: true });
+    await Promise.all(Array.from({ length: 39 }, (_, id) => client.create(pathOf(id + 1), entryOf(id + 1, 1))));
+    const orders = await new ServiceRegistry(await connected(zookeeper)).discover("orders");
+    world.process("writer", async () => {
+      await using writer = await connected(zookeeper);
+      for (let port = 2; world.now < storm.until; port++) {
+        const id = port % 4;
+        const [path, entry] = [pathOf(id), entryOf(id, port)];
+        const writes = [() => writer.delete(path), () => writer.create(path, entry), () => writer.set(path, entry)];
+        await Promise.allSettled([0, 1, 2].map(async () => writes[Math.floor(Math.random() * 3)]?.()));
+        await pause(200);
+      }
+    });
+    await throughStorm(world);
+    await world.run("5s");
+    await eventually(world, () => {
+      const nodes = [...(zookeeper.members[0]?.state.tree.nodes ?? [])].filter(([path]) => path.includes("/orders/"));
+      const stored = nodes.map(([path, { data }]) => `${path} ${JSON.parse(Buffer.from(data ?? []).toString()).port}`);
+      assert.deepEqual(orders.instances.map(({ path, port }) => `${path} ${port}`).sort(), stored.sort());
+    });
   });
-  await throughStorm(world);
-  await world.run("5s");
-  await eventually(world, () => {
-    const nodes = [...(zookeeper.members[0]?.state.tree.nodes ?? [])].filter(([path]) => path.includes("/orders/"));
-    const stored = nodes.map(([path, { data }]) => `${path} ${JSON.parse(Buffer.from(data ?? []).toString()).port}`);
-    assert.deepEqual(orders.instances.map(({ path, port }) => `${path} ${port}`).sort(), stored.sort());
-  });
-});
+}
 
 for (const [faults, kinds] of destructive) {
   operationsScenario(
