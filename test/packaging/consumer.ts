@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import type { ProvidedContext } from "vitest";
+import { refusingPort } from "../support/network/refusing-port.ts";
 import { toolOptions } from "../support/process/tool-options.ts";
 
 const run = promisify(execFile);
@@ -65,7 +66,10 @@ export class Consumer implements AsyncDisposable {
       dependencies[name] = "*";
     }
     await consumer.write("package.json", JSON.stringify({ private: true, type, dependencies }));
-    await consumer.runWith({ npm_config_engine_strict: "true", ...environment }, "npm", "install");
+    // npm must not replace an unpacked package with one from a registry.
+    await using noRegistry = await refusingPort();
+    const options = tarballs.length > 0 ? [`--@quorate:registry=http://${noRegistry.connectString}`] : [];
+    await consumer.runWith({ npm_config_engine_strict: "true", ...environment }, "npm", "install", ...options);
     return consumer;
   }
 

@@ -45,7 +45,7 @@ async function createMinimalRepository(): Promise<string> {
   return repository;
 }
 
-test("npm installs the packages and the command from a git URL", async () => {
+test("npm installs the packages and the command from a git URL, with only the packages as workspaces", async () => {
   const repository = await createMinimalRepository();
   await using consumer = await Consumer.install({});
   await consumer.run("npm", "install", "--engine-strict", "--allow-git=root", `git+file://${repository}`);
