@@ -12,17 +12,11 @@ import { allFaults, lateWrites, type VariantName, variants } from "./support/var
 /** Runs each scenario once for every fault at every request that it sends. README.md describes the variables. */
 
 const extent = process.env["SWEEP"];
-const onlyPart = extent === undefined ? process.env["SWEEP_PART"] : undefined;
 const [onlyScenario, onlyVariant, onlyFault, onlyRequest] = process.env["SWEEP_CASE"]?.split("/") ?? [];
 
 /** An empty or missing part of `SWEEP_CASE` selects everything. */
 function isSelected(only: string | undefined, name: string): boolean {
   return !only || only === name;
-}
-
-/** The default variant takes most of the time, so `SWEEP_PART` runs it only for every third scenario. */
-function isInPart(scenario: Scenario, variant: VariantName): boolean {
-  return onlyPart === undefined || variant !== "default" || scenarios.indexOf(scenario) % 3 === Number(onlyPart) % 3;
 }
 
 function faultsOf({ holdsLeases, keeps }: Scenario, name: VariantName): readonly FaultName[] {
@@ -112,8 +106,7 @@ for (const scenario of scenarios.filter(({ name }) => name.startsWith(onlyScenar
   );
   if (names.length === 0) continue;
   describe(scenario.name, () => {
-    test.for(names)("keeps the contract with a fault at each request, in the variant %s", async (variant, { skip }) => {
-      skip(!isInPart(scenario, variant), "another part of the sweep: see test/sweep/README.md");
+    test.each(names)("keeps the contract with a fault at each request, in the variant %s", async (variant) => {
       // Capturing the stack traces of the injected errors would take much of the time.
       const { stackTraceLimit } = Error;
       Error.stackTraceLimit = 0;

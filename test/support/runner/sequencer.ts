@@ -1,15 +1,16 @@
 import { BaseSequencer, type TestSpecification } from "vitest/node";
 
 /**
- * The projects with the slowest files. The sweep keeps one core busy while the next three wait for processes and timers.
- * The projects that are not listed follow, and end each group with short files.
+ * The projects with the slowest files. The projects that are not listed follow, and end each group with short files.
+ * The last group has the first four in order of importance, because a run that is out of time skips its end.
  */
 const slowProjects = [
   "sweep",
+  "simulation",
   "runtimes",
+  "packaging",
   "unit",
   "embedded",
-  "packaging",
   "nestjs",
   "command",
   "docs",
